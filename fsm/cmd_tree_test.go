@@ -75,7 +75,11 @@ func (l *lab) wantHolders(id, want string) {
 	if tree := l.state.View().Tree(id); tree != nil {
 		var words []string
 		for _, h := range tree.Holders {
-			words = append(words, h.Node+":"+string(h.State)+h.Path+map[bool]string{true: "!"}[h.Pinned])
+			word := h.Node + ":" + string(h.State) + h.Path
+			if h.Pinned {
+				word += "!"
+			}
+			words = append(words, word)
 		}
 		got = strings.Join(words, " ")
 	}
@@ -185,7 +189,11 @@ func TestDatasetPrivacy(t *testing.T) {
 		if slices.Contains(got, !visible) {
 			t.Fatalf("%s finds, resolves, lists and audits %v, want all %t", user, got, visible)
 		}
-		l.as(user, withInputs(l.petsInput()), map[bool]string{false: "input_private"}[visible])
+		refusal := "input_private"
+		if visible {
+			refusal = ""
+		}
+		l.as(user, withInputs(l.petsInput()), refusal)
 	}
 	check("ana", true)
 	check("bob", false)

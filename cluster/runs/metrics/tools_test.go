@@ -255,7 +255,11 @@ func TestTablesThatAreFiles(t *testing.T) {
 		text += fmt.Sprintf("%d,%d\n", i, 2*i)
 		p.write("t.csv", text)
 		p.update(true)
-		if got, want := len(p.run.Series()), map[bool]int{true: 2}[i >= grownEnough]; got != want {
+		want := 0
+		if i >= grownEnough {
+			want = 2
+		}
+		if got := len(p.run.Series()); got != want {
 			t.Errorf("after %d rows: %d series, want %d", i+1, got, want)
 		}
 	}

@@ -252,7 +252,11 @@ func TestBoltKeepsItsCommitsOnlyIfItSyncs(t *testing.T) {
 			must(t, db.View(func(tx *bbolt.Tx) error {
 				return tx.ForEach(func([]byte, *bbolt.Bucket) error { kept++; return nil })
 			}), db.Close())
-			if want := map[bool]int{false: 20, true: 0}[noSync]; kept != want {
+			want := 20
+			if noSync {
+				want = 0
+			}
+			if kept != want {
 				t.Errorf("%d commits have survived, want %d", kept, want)
 			}
 		})

@@ -221,8 +221,11 @@ func (m *machine) report(e *fsm.Experiment, withValues bool) (r report) {
 	if err != nil {
 		m.t.Fatalf("%v; curves: %v", err, r.Curves)
 	}
+	if attempt == 0 {
+		attempt = e.Attempts
+	}
 	var state saved
-	data, err := os.ReadFile(filepath.Join(m.dirs.of(runs.Ref{Experiment: e.ID, Attempt: map[bool]int{true: e.Attempts, false: attempt}[attempt == 0]}), name))
+	data, err := os.ReadFile(filepath.Join(m.dirs.of(runs.Ref{Experiment: e.ID, Attempt: attempt}), name))
 	fixture.Must(m.t, err)
 	fixture.Must(m.t, json.Unmarshal(data, &state))
 	r.BestHas = state.Score

@@ -186,7 +186,7 @@ func (w *watcher) step(ctx context.Context) (time.Duration, error) {
 
 // isQuiet reports whether the job is between two saves.
 func (w *watcher) isQuiet(l *look) bool {
-	waited, writing := l.at.Sub(w.pending), map[bool]bool{}
+	waited := l.at.Sub(w.pending)
 	overdue, reshaping := waited >= otherFilesWait, l.at.Sub(l.reshaped) < settle
 	checkpoint := func(e store.Entry) bool { return w.traits(e.Path).Checkpoint }
 	switch {
@@ -196,14 +196,18 @@ func (w *watcher) isQuiet(l *look) bool {
 	case len(l.saves) == 0:
 		return overdue || !reshaping && w.madeDir(l) == ""
 	}
-	for heavy, pauseHistory := range map[bool]*pauseHistory{true: &w.heavy, false: &w.light} {
-		if i := slices.IndexFunc(l.saves, func(f file) bool { return f.heavy() == heavy }); i >= 0 {
-			writing[heavy] = pauseHistory.observe(l.saves[i].written, l.at) > 0
-			if heavy { // however long a save took, the files after its last large one get their time
-				idle := l.at.Sub(l.saves[i].written)
-				overdue = idle > checkpointWait || overdue && (!l.saves[i].Checkpoint || w.heavy.quiet() < settle && !writing[true])
-			}
-		}
+	writing := false
+	if i := slices.IndexFunc(l.saves, file.heavy); i >= 0 {
+		newest := l.saves[i]
+		writing = w.heavy.observe(newest.written, l.at) > 0
+		// However long a save took, the files after its last large one get their time.
+		hasSettled := w.heavy.quiet() < settle && !writing
+		overdue = overdue && (!newest.Checkpoint || hasSettled)
+		overdue = overdue || l.at.Sub(newest.written) > checkpointWait
+	}
+	if i := slices.IndexFunc(l.saves, func(f file) bool { return !f.heavy() }); i >= 0 {
+		writesLight := w.light.observe(l.saves[i].written, l.at) > 0
+		writing = writing || writesLight
 	}
 	for _, f := range l.saves {
 		_, overwritten := w.quiet.Entry(f.Path)
@@ -215,7 +219,7 @@ func (w *watcher) isQuiet(l *look) bool {
 	if overdue || waited >= newFilesWait {
 		return true
 	}
-	return !writing[true] && !writing[false] && w.unfinished(l, 0) == ""
+	return !writing && w.unfinished(l, 0) == ""
 }
 
 // report passes a look on to Observe.

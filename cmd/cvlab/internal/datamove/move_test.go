@@ -271,7 +271,11 @@ func TestPowerLossDuringAMove(t *testing.T) {
 			}
 			moved = m.Committed()
 		}
-		text, err := os.ReadFile(c.Dir + map[bool]string{false: "/home/cvlab/file", true: "/var/lib/cvlab/file"}[moved])
+		file := "/home/cvlab/file"
+		if moved {
+			file = "/var/lib/cvlab/file"
+		}
+		text, err := os.ReadFile(c.Dir + file)
 		if string(text) != "data" {
 			return fmt.Errorf("moved = %v, and the file there contains %q (%v)", moved, text, err)
 		}

@@ -65,8 +65,10 @@ func (x *exposition) begin(name, help, kind string) {
 // value adds one value with pairs of label and text.
 func (x *exposition) value(v float64, labels ...string) {
 	x.text.WriteString(x.name)
+	separator := "{"
 	for i := 0; i+1 < len(labels); i += 2 {
-		x.text.WriteString(map[bool]string{true: "{", false: ","}[i == 0])
+		x.text.WriteString(separator)
+		separator = ","
 		escaped := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`).Replace(strings.ToValidUTF8(labels[i+1], "\uFFFD"))
 		fmt.Fprintf(&x.text, `%s="%s"`, labels[i], escaped)
 	}
@@ -76,10 +78,17 @@ func (x *exposition) value(v float64, labels ...string) {
 	fmt.Fprintf(&x.text, " %s\n", strconv.FormatFloat(v, 'g', -1, 64))
 }
 
+// oneIf returns the value of a metric that is true or false.
+func oneIf(holds bool) float64 {
+	if holds {
+		return 1
+	}
+	return 0
+}
+
 func (x *exposition) cluster(c api.ClusterStatus) {
-	leader := map[bool]float64{true: 1}
 	x.family("cvlab_cluster_healthy", "Whether the cluster has a leader and accepts writes")
-	x.value(leader[c.Health == api.Healthy])
+	x.value(oneIf(c.Health == api.Healthy))
 	x.family("cvlab_cluster_term", "Current Raft term, which increases with each leader change")
 	x.value(float64(c.Term))
 	voters, heard, _ := live.CountVoters(c)
@@ -115,7 +124,7 @@ func (x *exposition) machines(devices []api.Device) {
 		value      func(api.Device) float64
 		always     bool // known of a machine that is gone, too
 	}{
-		{"cvlab_machine_active", "Whether a machine is online and healthy", func(d api.Device) float64 { return map[bool]float64{true: 1}[d.State == "active"] }, true},
+		{"cvlab_machine_active", "Whether a machine is online and healthy", func(d api.Device) float64 { return oneIf(d.State == "active") }, true},
 		{"cvlab_machine_cpu_ratio", "CPU utilization of a machine, from 0 to 1", func(d api.Device) float64 { return d.CPU.Utilization / 100 }, false},
 		{"cvlab_machine_memory_used_bytes", "Used memory of a machine in bytes", func(d api.Device) float64 { return float64(d.Memory.Used) }, false},
 		{"cvlab_machine_memory_bytes", "Total memory of a machine in bytes", func(d api.Device) float64 { return float64(d.Memory.Total) }, false},
@@ -138,9 +147,9 @@ func (x *exposition) cards(devices []api.Device) {
 		value      func(api.GPU) float64
 		known      func(api.Device, api.GPU) bool // nil if it always is
 	}{
-		{"cvlab_gpu_held", "Whether a GPU is allocated to an experiment", func(g api.GPU) float64 { return map[bool]float64{true: 1}[g.Experiment != nil] }, nil},
-		{"cvlab_gpu_kept", "Whether an unallocated GPU is reserved for a pending experiment or by a reservation", func(g api.GPU) float64 { return map[bool]float64{true: 1}[g.Experiment == nil && g.Kept != nil] }, nil},
-		{"cvlab_gpu_healthy", "Whether a GPU of an online machine works; 0 if it is suspect, bad or lost", func(g api.GPU) float64 { return map[bool]float64{true: 1}[!isFaulty(g)] }, online},
+		{"cvlab_gpu_held", "Whether a GPU is allocated to an experiment", func(g api.GPU) float64 { return oneIf(g.Experiment != nil) }, nil},
+		{"cvlab_gpu_kept", "Whether an unallocated GPU is reserved for a pending experiment or by a reservation", func(g api.GPU) float64 { return oneIf(g.Experiment == nil && g.Kept != nil) }, nil},
+		{"cvlab_gpu_healthy", "Whether a GPU of an online machine works; 0 if it is suspect, bad or lost", func(g api.GPU) float64 { return oneIf(!isFaulty(g)) }, online},
 		{"cvlab_gpu_utilization_ratio", "GPU utilization, from 0 to 1", func(g api.GPU) float64 { return g.Utilization / 100 }, hasUtilization},
 		{"cvlab_gpu_memory_used_bytes", "Used GPU memory in bytes", func(g api.GPU) float64 { return float64(g.MemoryUsed) }, measured},
 		{"cvlab_gpu_memory_bytes", "Total GPU memory in bytes", func(g api.GPU) float64 { return float64(g.MemoryTotal) }, nil},

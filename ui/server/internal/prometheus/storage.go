@@ -19,7 +19,7 @@ func (x *exposition) storage(machines []api.MachineStorage) {
 	}
 	x.family("cvlab_storage_short", "Whether a machine's disk is below its floor, so that it accepts no runs")
 	for _, m := range machines {
-		x.value(map[bool]float64{true: 1}[m.Disk.State != "ok"], "machine", m.Node)
+		x.value(oneIf(m.Disk.State != "ok"), "machine", m.Node)
 	}
 	x.family("cvlab_storage_at_risk_bytes", "Size of the run files, datasets and environments that only this machine has")
 	for _, m := range machines {

@@ -140,7 +140,11 @@ func (p *page) checked(nodes []docs.Node) []docs.Node {
 		case "h1", "h2", "h3", "h4", "h5", "h6":
 			n.Name = p.heading(n.Name)
 		case "input": // a task list checkbox
-			n = docs.Node{Text: map[bool]string{false: "☐", true: "☑"}[hasKey(n.Attributes, "checked")]}
+			box := "☐"
+			if hasKey(n.Attributes, "checked") {
+				box = "☑"
+			}
+			n = docs.Node{Text: box}
 		case "img":
 			n = p.picture(n)
 		case "a":

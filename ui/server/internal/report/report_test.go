@@ -58,11 +58,15 @@ func stateWith(t testing.TB, more int) fsm.View {
 		apply("ana", &fsm.Submit{Spec: fsm.Spec{Project: "large", Config: "seed: 0\n", Command: []string{"true"}, Device: cpu, Axes: []fsm.Axis{seeds}}})
 	}
 	for i, best := range bests {
+		var diverged *float64
+		if math.IsNaN(best) {
+			diverged = new(50.0)
+		}
 		token := apply("a", &fsm.Assign{Experiment: uint64(i + 1), Node: "a"}).Token
 		apply("a", &fsm.Start{Token: token, Node: "a", BootID: "boot"})
 		apply("a", &fsm.Finish{Token: token, Node: "a", Class: fsm.ClassCompleted, Results: &fsm.Results{Metrics: []fsm.Metric{
 			{Name: "val/acc", Last: fsm.Real(best - 0.05), Min: 0, Max: fsm.Real(best)},
-			{Name: "val/loss", Last: fsm.Real(best), Min: fsm.Real(best), Max: 3, Diverged: map[bool]*float64{true: new(50.0)}[math.IsNaN(best)]},
+			{Name: "val/loss", Last: fsm.Real(best), Min: fsm.Real(best), Max: 3, Diverged: diverged},
 			{Name: "speed", Last: fsm.Real(i), Min: fsm.Real(i), Max: fsm.Real(i)},
 		}}})
 	}
@@ -179,7 +183,10 @@ func TestColumns(t *testing.T) {
 		var columns []string
 		for i, c := range b.Columns {
 			for _, run := range b.Runs {
-				c.Title += " " + run.Cells[i].Text + map[bool]string{true: "*"}[run.Cells[i].Best]
+				c.Title += " " + run.Cells[i].Text
+				if run.Cells[i].Best {
+					c.Title += "*"
+				}
 			}
 			columns = append(columns, c.Title)
 		}

@@ -274,7 +274,10 @@ func (s *Handlers) Export(w http.ResponseWriter, r *http.Request) error {
 		return api.NewError(http.StatusBadRequest, message.New("report.choice_invalid", "option", "language", "choices", []string{"en", "ko"}))
 	}
 	if o.Origin == "" {
-		o.Origin = map[bool]string{false: "http://", true: "https://"}[r.TLS != nil] + r.Host
+		o.Origin = "http://" + r.Host
+		if r.TLS != nil {
+			o.Origin = "https://" + r.Host
+		}
 	}
 	control := http.NewResponseController(w)
 	_ = control.SetReadDeadline(time.Time{}) // not every writer supports deadlines

@@ -37,7 +37,12 @@ func printLimits(ios *term.IO, limits []api.Limit) error {
 	t := term.NewTable(ios.Stdout, "SCOPE", "GPUS", "QUEUED", "DISK", "URGENT", "HIGH")
 	count := func(n int64) string { return strconv.FormatInt(n, 10) }
 	bytes := func(n int64) string { return term.Size(uint64(n)) }
-	allowed := map[bool]string{true: "yes", false: "no"}
+	allowed := func(is bool) string {
+		if is {
+			return "yes"
+		}
+		return "no"
+	}
 	limited := func(l api.LimitOf, amount func(int64) string) string {
 		if l.Limit == nil && l.Used != nil && term.IsTerminal(ios.Stdout) { // scripts expect the bare usage
 			return amount(*l.Used) + " of ∞"
@@ -45,7 +50,7 @@ func printLimits(ios *term.IO, limits []api.Limit) error {
 		return formatLimit(l, amount)
 	}
 	for _, l := range limits {
-		whose, urgent, high := cmp.Or(l.User, "everyone"), allowed[l.Urgent], allowed[l.High]
+		whose, urgent, high := cmp.Or(l.User, "everyone"), allowed(l.Urgent), allowed(l.High)
 		if l.Project != "" {
 			whose, urgent, high = "project "+l.Project, "-", "-"
 		}

@@ -141,7 +141,10 @@ func deleteFiles(ctx context.Context, ios *term.IO, c *client.Client, q api.Dele
 
 // describeKept returns a line for the selected runs that are tagged keep, and one for the best runs.
 func describeKept(d api.Deleted, spared bool) (text string) {
-	verb := map[bool]string{true: "Spared", false: "Included"}[spared]
+	verb := "Included"
+	if spared {
+		verb = "Spared"
+	}
 	if len(d.Keep) > 0 {
 		text += fmt.Sprintf("%s, tagged keep: %s\n", verb, display.Ranges(d.Keep))
 	}

@@ -300,8 +300,12 @@ func (r *exporting) fetchPart(ctx context.Context, p api.ExportedPart) error {
 				return fmt.Errorf("%s: %w", term.Plain(f.Path), err)
 			}
 		}
+		status := http.StatusServiceUnavailable
+		if page.Lost {
+			status = http.StatusGone
+		}
 		for _, f := range page.Missing {
-			_ = r.note(p.Path(f.Path), &api.Error{Status: map[bool]int{true: http.StatusGone, false: http.StatusServiceUnavailable}[page.Lost]})
+			_ = r.note(p.Path(f.Path), &api.Error{Status: status})
 		}
 		// Without a copy, the listing of an offline machine's run is empty but for a note.
 		if page.Codes.Of("note", page.Note).Code() == "api.files_not_copied" {
