@@ -404,7 +404,7 @@ class Sweep(Sequence[Run]):
         values is "last", "result" (all metrics at the step where metric is best, as in best()) or
         "best" (each metric's own best, if its name implies a direction). Those two add "diverged".
         """
-        if values not in ("last", "result", "best") or values == "last" and (metric or goal):
+        if values not in ("last", "result", "best") or (values == "last" and (metric or goal)):
             raise ValueError('values is "last", "result" or "best"; metric and goal need one of the latter two')
         if values == "last":
             return [{"id": r.id, "status": r.status, **r.params, **{name: r.value(name) for name in r._names}} for r in self.runs]
@@ -741,7 +741,7 @@ class _Server:
         self.host, self.fingerprint = parts.hostname, fingerprint.strip().lower()
         self.port = parts.port or (443 if parts.scheme == "https" else 80)
         local = self.host in ("localhost", "::1") or self.host.startswith("127.")
-        self.secure = parts.scheme == "https" or bool(self.fingerprint) and not local  # avoid sending the token in plaintext
+        self.secure = parts.scheme == "https" or (bool(self.fingerprint) and not local)  # avoid sending the token in plaintext
         host = f"[{self.host}]" if ":" in self.host else self.host
         self.url = f"{'https' if self.secure else 'http'}://{host}:{self.port}"
 

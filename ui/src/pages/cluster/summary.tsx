@@ -18,7 +18,10 @@ export function Summary({ devices }: { devices: readonly Device[] }) {
   const waiting = useRead<Queue>("/api/queue?status=pending&limit=1", 5000).answer?.counts.pending;
   const counts = { free: 0, busy: 0, kept: 0, outside: 0, off: 0 };
   const people = new Map<string, number>();
-  let all = 0, use = 0, heard = 0, watts = 0;
+  let all = 0;
+  let use = 0;
+  let heard = 0;
+  let watts = 0;
   for (const d of devices) {
     for (const g of d.gpus ?? []) {
       all++;

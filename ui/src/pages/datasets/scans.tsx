@@ -41,7 +41,8 @@ export async function follow(name: string, scan: Scan): Promise<void> {
   }
   if (scan.state === "failed") wrong(title(name, scan));
   else if (scan.state === "done") toast(title(name, scan));
-  if (scan.state !== "failed" && !scan.warnings?.length || scan.state === "cancelled") dismiss(scan.id);
+  const needsAttention = scan.state === "failed" || !!scan.warnings?.length;
+  if (!needsAttention || scan.state === "cancelled") dismiss(scan.id);
   changes.value++;
 }
 

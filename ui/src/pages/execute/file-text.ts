@@ -21,7 +21,8 @@ export async function textOf(file: Blob): Promise<{ text: string; guess: string 
 
 /** Whether most non-ASCII bytes would decode to common Hangul, as in spec.Decode. */
 function usual(bytes: Uint8Array): boolean {
-  let hangul = 0, other = 0;
+  let hangul = 0;
+  let other = 0;
   for (let i = 0; i < bytes.length; i++) {
     const c = bytes[i]!;
     if (c < 0x80) continue;

@@ -24,7 +24,7 @@ export function State({ experiment: e, fresh }: { experiment: Experiment; fresh?
   const p = (e.status === "running" && !stallOf(e)) || e.paused ? e.progress : null;
   return (
     <span class="state">
-      <Badge status={shownStatus(e)} bare={(!unreachable(e) && !!p || !!e.transfer) && e.priority !== "normal"} />
+      <Badge status={shownStatus(e)} bare={((!unreachable(e) && !!p) || !!e.transfer) && e.priority !== "normal"} />
       {e.transfer && <><Bar share={e.transfer.fraction} high={2} /><span>{percent(e.transfer.fraction)}</span></>}
       {p && p.epochs === 0 && p.epoch > 0 && <span>{t("run.epochalone", { epoch: p.epoch })}</span>}
       {p && (p.epochs > 0 || p.epoch === 0) && <><Bar share={p.fraction} high={2} /><span>{percent(p.fraction)}</span></>}

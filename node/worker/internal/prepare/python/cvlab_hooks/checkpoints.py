@@ -108,7 +108,7 @@ class Files:
         content = examine(value, FEW_ITEMS if reads_data else MAX_ITEMS)
         self.plain_loads += not content.optimizers
         is_listing = not self.trained and len(self.own) < MAX_OWN_LOADS
-        if not (content.optimizers or content.weights and is_listing and not reads_data):
+        if not (content.optimizers or (content.weights and is_listing and not reads_data)):
             return
         digest = own_digest(source)
         if digest and is_listing and digest not in self.own:

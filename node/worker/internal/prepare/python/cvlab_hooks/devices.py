@@ -40,7 +40,7 @@ def parse(value: str) -> "list[str]":
 
 def is_own(device: str) -> bool:
     """Report whether an index or a UUID, which may be abbreviated, names one of the run's GPUs."""
-    return device in own or not device.isdigit() and any(u.startswith(device) for u in uuids)
+    return device in own or (not device.isdigit() and any(u.startswith(device) for u in uuids))
 
 
 def positions(count: int) -> "list[str]":

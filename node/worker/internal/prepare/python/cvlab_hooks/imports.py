@@ -31,7 +31,7 @@ class Copy:
             return None
         for origin in self.origins:
             # An environment inside the project stays in place.
-            if not within(path, origin) or within(sys.prefix, origin) and within(path, sys.prefix):
+            if not within(path, origin) or (within(sys.prefix, origin) and within(path, sys.prefix)):
                 continue
             moved = self.root + path[len(origin) :]
             if self.shipped(moved) or self.shipped(moved + ".py"):

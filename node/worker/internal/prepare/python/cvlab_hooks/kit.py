@@ -217,7 +217,7 @@ class Run:
         for name, part in self.parts().items():
             module = isinstance(part, torch.nn.Module)
             state = saved["parts"].get(name)
-            if state is None or module and shapes(state) != shapes(part.state_dict()):
+            if state is None or (module and shapes(state) != shapes(part.state_dict())):
                 raise ValueError(f"its {name} differs from the saved one")
 
     def rewind(self, saved: dict[str, Any]) -> None:

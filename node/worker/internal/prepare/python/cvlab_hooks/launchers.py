@@ -73,7 +73,7 @@ def saved_config(args: Namespace) -> Any:
     """Return the config file that accelerate will read, or None."""
     from accelerate.commands.config import default_config_file, load_config_from_file
 
-    if args.config_file is not None or os.path.isfile(default_config_file) and not args.cpu:
+    if args.config_file is not None or (os.path.isfile(default_config_file) and not args.cpu):
         return load_config_from_file(args.config_file)
     return None
 
@@ -90,7 +90,7 @@ def place(args: Namespace) -> None:
     nodes = int(os.environ.get("NNODES") or 1)
     if nodes > 1:
         span(args, nodes, max(1, gpus))
-    elif (args.num_machines or 1) > 1 or args.machine_rank is not None and getattr(config, "num_machines", 1) > 1:
+    elif (args.num_machines or 1) > 1 or (args.machine_rank is not None and getattr(config, "num_machines", 1) > 1):
         return  # the user connects separate runs by hand
     else:
         stay(args, config, gpus)

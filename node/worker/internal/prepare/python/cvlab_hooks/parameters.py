@@ -116,7 +116,7 @@ def report_parsed(parser: ArgumentParser, parsed: Any, words: list[str], unknown
     """Report the namespace that a parser has made of words of the command line."""
     package, file = caller()
     # A library may look for options of its own, or parse for the program, as transformers does.
-    if package in TOOLS or is_installed(file) and (unknown or not words):
+    if package in TOOLS or (is_installed(file) and (unknown or not words)):
         return
     options = {action.dest: spellings(action) for action in reversed(parser._actions)}
     found = [
