@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 )
 
 // Language is a language that the catalog supports.
@@ -39,6 +40,8 @@ type Catalogue struct {
 	inner    map[Message]string
 	language Language
 	lookup   func(code string) (template, bool) // Word values are in the area "words"
+	// clock formats Time arguments. If it is nil, they are written in UTC.
+	clock func(time.Time) string
 }
 
 var english = sync.OnceValue(func() *Catalogue { return read(English) })
@@ -65,6 +68,13 @@ func (m Message) In(l Language) string { return l.catalogue().Text(m) }
 func (l Language) ForMany() *Catalogue {
 	c := *l.catalogue()
 	c.inner = map[Message]string{}
+	return &c
+}
+
+// WithClock returns a catalog that formats Time arguments with clock.
+func (l Language) WithClock(clock func(time.Time) string) *Catalogue {
+	c := *l.catalogue()
+	c.clock = clock
 	return &c
 }
 

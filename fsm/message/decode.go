@@ -3,13 +3,15 @@ package message
 import (
 	"encoding/json"
 	"strings"
+	"time"
 )
 
 // Arguments are also decoded by hand, because a list shows the reasons of thousands of pending
 // experiments. This package produced their JSON, so it is valid and has no whitespace between
 // values.
 
-// arguments returns the decoded arguments: strings, json.Number, Word, Message, and lists of these.
+// arguments returns the decoded arguments: strings, json.Number, Word, Time, Message, and lists of
+// these.
 func (m Message) arguments() map[string]any {
 	args := map[string]any{}
 	members(m.rest, func(name, value string) { args[name] = decodeValue(value) })
@@ -36,14 +38,16 @@ func decodeValue(value string) any {
 	return json.Number(value)
 }
 
-// decodeObject returns the Word or Message that a JSON object represents.
+// decodeObject returns the Word, Time or Message that a JSON object represents.
 func decodeObject(object string) any {
-	var word, code string
+	var word, at, code string
 	args := "{}"
 	members(object, func(name, value string) {
 		switch {
 		case name == "word" && value[0] == '"':
 			word = decodeText(value)
+		case name == "time" && value[0] == '"':
+			at = decodeText(value)
 		case name == "code" && value[0] == '"':
 			code = decodeText(value)
 		case name == "args" && value[0] == '{':
@@ -55,6 +59,9 @@ func decodeObject(object string) any {
 		return Word(word)
 	case code != "":
 		return Message{code: code, rest: args}
+	}
+	if t, err := time.Parse(time.RFC3339, at); err == nil {
+		return Time(t)
 	}
 	return object
 }

@@ -28,8 +28,11 @@ type Message struct {
 // status "completed".
 type Word string
 
+// Time is an argument that each reader formats in their own time zone; see Language.WithClock.
+type Time time.Time
+
 // New returns a message from the catalog. args holds alternating names and values. Values may be
-// strings, numbers, time.Duration, Word, Message, and lists of these.
+// strings, numbers, time.Duration, Word, Message, and lists of these, or a Time.
 func New(code string, args ...any) Message {
 	return Message{code: code, rest: encodeArguments(args)}
 }
@@ -41,6 +44,8 @@ func argument(v any) any {
 		return v.String()
 	case Word:
 		return map[string]string{"word": string(v)}
+	case Time:
+		return map[string]string{"time": time.Time(v).UTC().Format(time.RFC3339)}
 	case []Word:
 		words := make([]any, len(v))
 		for i, w := range v {

@@ -100,6 +100,19 @@ func TestDurationsUseTheUnitsOfTheLanguage(t *testing.T) {
 	}
 }
 
+func TestTimesUseTheClockOfTheReader(t *testing.T) {
+	at := time.Date(2026, 3, 1, 11, 44, 5, 0, time.FixedZone("", 9*60*60))
+	lost := message.New("condition.outage_at", "node", "gpu2", "time", message.Time(at))
+	m := message.Decode(message.New("api.requeued", "reason", lost).Encode())
+	if got, want := m.String(), "Requeued: gpu2 went offline at 2026-03-01 02:44 UTC"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	local := message.English.WithClock(func(t time.Time) string { return t.In(at.Location()).Format(time.TimeOnly) })
+	if got, want := local.Text(m), "Requeued: gpu2 went offline at 11:44:05"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestErrorsSayTheirMessage(t *testing.T) {
 	cause := errors.New("disk")
 	err := fmt.Errorf("%w", message.Err("state.held_by", "user", "ana").Because(cause))

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
 	"unicode/utf8"
 )
 
@@ -124,6 +125,11 @@ func (c *Catalogue) text(v any, between string) string {
 			return t[0].text
 		}
 		return string(v)
+	case Time:
+		if c.clock != nil {
+			return c.clock(time.Time(v))
+		}
+		return time.Time(v).UTC().Format("2006-01-02 15:04 MST")
 	case []any:
 		return c.list(v, between)
 	}
