@@ -199,7 +199,15 @@ func (x *Explanation) Headline(now time.Time) string {
 	return strings.Join(parts, " · ")
 }
 
-// Details returns the sentences about an experiment's state that Headline omits.
+// Subtitle returns Sentence if Headline omits it, and otherwise "".
+func (x *Explanation) Subtitle() string {
+	if x.Summary != "" || x.Paused != nil {
+		return x.Sentence
+	}
+	return ""
+}
+
+// Details returns some of the sentences that Headline omits. Subtitle and ListConditions have all.
 func (x *Explanation) Details() []string {
 	var lines []string
 	if x.Summary != "" || x.Paused != nil {

@@ -1,8 +1,9 @@
 package api
 
 import (
-	"strings"
 	"time"
+
+	"github.com/deveronica/cvlab/fsm/message"
 )
 
 // Outage describes the loss of a machine that interrupted an experiment, and what followed.
@@ -22,12 +23,28 @@ func (o *Outage) Text(now time.Time) string {
 	if o == nil {
 		return ""
 	}
-	text := o.Node + " went offline"
+	return o.Condition().Text(now)
+}
+
+// Ongoing reports whether no attempt has started since the outage. It returns false for nil.
+func (o *Outage) Ongoing() bool { return o != nil && o.RestartedAt == nil }
+
+// Condition returns the outage as a condition of its run.
+func (o *Outage) Condition() Condition {
+	lost := message.New("condition.outage", "node", o.Node)
 	if o.OfflineAt != nil {
-		text += " at " + ClockText(*o.OfflineAt, now)
+		lost = message.New("condition.outage_at", "node", o.Node, "time", message.Time(*o.OfflineAt))
 	}
-	if o.RestartedAt != nil {
-		text += "; " + strings.ReplaceAll(o.State, "_", " ") + " on " + strings.Join(o.Nodes, ", ") + " at " + ClockText(*o.RestartedAt, now)
+	if o.Ongoing() {
+		return NewCondition(ConditionOutage, SeverityWarning, lost, message.Message{})
 	}
-	return text
+	code := "condition.outage_restarted"
+	switch o.State {
+	case Resumed:
+		code = "condition.outage_resumed"
+	case StartedOver:
+		code = "condition.outage_started_over"
+	}
+	text := message.New(code, "outage", lost, "nodes", o.Nodes, "time", message.Time(*o.RestartedAt))
+	return NewCondition(ConditionOutage, SeverityInfo, text, message.Message{})
 }

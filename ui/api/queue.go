@@ -206,6 +206,9 @@ type Explanation struct {
 	// Overrun reports that the cause is a run that has outlasted its forecast.
 	NoEstimate string `json:"no_estimate,omitempty"`
 	Overrun    bool   `json:"overrun,omitempty"`
+	// Conditions is as in Experiment, but it may have a diagnosis, and it omits what concerns
+	// Sentence: the restart, the state of the machine, a shared GPU, and a warning about the exit.
+	Conditions Conditions `json:"conditions,omitempty"`
 	// Outage, Paused, Pausing and Requeued are as in Experiment.
 	Outage   *Outage `json:"outage,omitempty"`
 	Paused   *Pause  `json:"paused,omitempty"`

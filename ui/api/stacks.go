@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/deveronica/cvlab/fsm/message"
 )
 
 // Stall describes a running experiment that has stopped making progress: it has written no output,
@@ -19,6 +21,12 @@ type Stall struct {
 	// Sentence states how long it has been silent, and its longest earlier pause.
 	Sentence string `json:"sentence"`
 	Codes    Codes  `json:"codes,omitzero"`
+}
+
+// Condition returns the stall as a condition of the given experiment.
+func (s *Stall) Condition(experiment uint64) Condition {
+	remedy := message.New("condition.stalled_remedy", "experiment", experiment)
+	return NewCondition(ConditionStalled, SeverityError, s.Codes.Of("sentence", s.Sentence), remedy)
 }
 
 // Slowdown describes a run of a sweep that progresses much more slowly than the others.

@@ -114,6 +114,9 @@ type Experiment struct {
 	Restart *Restart `json:"restart,omitempty"`
 	// Outage is nil unless its newest attempt, or the one before, was lost with its machine.
 	Outage *Outage `json:"outage,omitempty"`
+	// Conditions lists what there is to know about it beyond its status. Older nodes omit it, so Go
+	// programs should call ListConditions.
+	Conditions Conditions `json:"conditions,omitempty"`
 }
 
 // Stalled reports whether the experiment is running without making progress.

@@ -7,9 +7,9 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// Outage describes the loss of the machine of an experiment's newest attempt, or of the one that
+// outage describes the loss of the machine of an experiment's newest attempt, or of the one that
 // ran before it. It returns nil if there was none.
-func (s *Presenter) Outage(e *fsm.Experiment) *api.Outage {
+func (s *Presenter) outage(e *fsm.Experiment) *api.Outage {
 	if e.Hidden || e.Attempts < 2 && e.Class != fsm.ClassNodeLost {
 		return nil
 	}

@@ -150,19 +150,13 @@ func (s *Presenter) Experiment(e *fsm.Experiment) api.Experiment {
 	if e.Status == fsm.Pending {
 		x.Position = s.View.Position(e.ID)
 	}
-	x.Paused, x.Pausing = s.Pauses(e)
+	s.SetConditions(&x, e, Live{})
 	device := b.For(e).Spec.Device
 	x.Pauses, x.GPUCount = e.Pauses, device.Count*max(1, device.Nodes)
-	x.Restart, x.Outage = s.Restart(e), s.Outage(e)
 	x.Continues = s.continues(e)
-	x.Requeued = x.Codes.Say("requeued", s.Requeued(e))
 	if e.Status == fsm.Failed {
 		x.ErrorLine = x.Message
 		x.Codes.Set("error_line", e.Message)
-	}
-	x.Warning = x.Codes.Say("warning", TrainingWarning(e))
-	if e.Warned() {
-		x.Warning = x.Codes.Say("warning", e.Message)
 	}
 	if r := e.Results; r != nil {
 		x.Progress = progressOf(r, e.Status)

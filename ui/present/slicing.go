@@ -9,8 +9,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// Pauses returns the pause of a pending experiment, and the pause request of a running one.
-func (s *Presenter) Pauses(e *fsm.Experiment) (paused, pausing *api.Pause) {
+// pauses returns the pause of a pending experiment, and the pause request of a running one.
+func (s *Presenter) pauses(e *fsm.Experiment) (paused, pausing *api.Pause) {
 	switch {
 	case e.IsPaused():
 		reason := message.New("api.paused")
@@ -28,9 +28,9 @@ func (s *Presenter) Pauses(e *fsm.Experiment) (paused, pausing *api.Pause) {
 	return paused, pausing
 }
 
-// Requeued explains why an experiment is pending again. It is zero for a paused experiment, and
+// requeued explains why an experiment is pending again. It is zero for a paused experiment, and
 // for one that has not run since it was submitted or retried by a user.
-func (s *Presenter) Requeued(e *fsm.Experiment) message.Message {
+func (s *Presenter) requeued(e *fsm.Experiment) message.Message {
 	if e.Status != fsm.Pending || e.Class == "" && !e.Excused || e.IsPaused() {
 		return message.Message{}
 	}

@@ -492,6 +492,14 @@ export interface Comparison {
   runs: Array<Metrics> | null;
 }
 
+export interface Condition {
+  codes?: Codes;
+  message: string;
+  remedy?: string;
+  severity: string;
+  type: string;
+}
+
 export interface ConfigKey {
   codes?: Codes;
   key: string;
@@ -643,6 +651,7 @@ export interface Detail {
   class: "" | "completed" | "user error" | "host OOM" | "GPU OOM" | "GPU fault" | "time limit" | "cancelled" | "preempted" | "node lost" | "supervisor lost" | "start failed" | "disk full" | "neighbor" | "stalled" | "paused";
   codes?: Codes;
   command_line?: string;
+  conditions?: Array<Condition> | null;
   config: string;
   continues?: Continues | null;
   created_at: string;
@@ -916,6 +925,7 @@ export interface Experiment {
   cancelling: boolean;
   class: "" | "completed" | "user error" | "host OOM" | "GPU OOM" | "GPU fault" | "time limit" | "cancelled" | "preempted" | "node lost" | "supervisor lost" | "start failed" | "disk full" | "neighbor" | "stalled" | "paused";
   codes?: Codes;
+  conditions?: Array<Condition> | null;
   continues?: Continues | null;
   created_at: string;
   disk_bytes: number;
@@ -985,6 +995,7 @@ export interface Explanation {
   activity?: string;
   blocking: Array<number> | null;
   codes?: Codes;
+  conditions?: Array<Condition> | null;
   estimate: Estimate | null;
   gpus: Array<GPUReason> | null;
   has_stacks?: boolean;

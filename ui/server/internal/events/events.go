@@ -286,7 +286,7 @@ func (x *watcher) sendLive(ctx context.Context) error {
 	for _, e := range shown { // shared by all clients, so not yet redacted
 		if v := presenter.View; v.Hides(e.ID) {
 			hidden := []api.Experiment{presenter.Experiment(v.Experiment(e.ID))}
-			x.s.live.FillAlerts(ctx, v, hidden)
+			x.s.live.FillRunning(ctx, v, hidden)
 			e = hidden[0]
 		} else {
 			present.RedactText(v, &e.Codes, "reason", &e.Reason)

@@ -93,6 +93,7 @@ func (s *Handlers) Why(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	x := api.Explanation{ID: e.ID, Status: e.Status, Nodes: []api.NodeReason{}, GPUs: []api.GPUReason{}, Blocking: []uint64{}}
+	var facts present.Live
 	switch e.Status {
 	case fsm.Pending:
 		got, err := s.Machines.Why(r.Context(), e.ID)
@@ -112,7 +113,7 @@ func (s *Handlers) Why(w http.ResponseWriter, r *http.Request) error {
 		}
 		x.Sentence, x.Start = x.Codes.Say("sentence", why), fmt.Sprintf("cvlab release %d", e.ID)
 	default:
-		x.Sentence = x.Codes.Say("sentence", presenter.WithCancellation(e, s.Live.Condition(r.Context(), presenter, e)))
+		x.Sentence = x.Codes.Say("sentence", presenter.WithCancellation(e, s.Live.Sentence(r.Context(), presenter, e)))
 		// Optional: the status is useful without it.
 		if got, err := s.Machines.Why(r.Context(), e.ID); err == nil {
 			x.Left, x.Waited, x.Overrun = got.Left, got.Waited, got.Overrun
@@ -130,30 +131,28 @@ func (s *Handlers) Why(w http.ResponseWriter, r *http.Request) error {
 		if hint := cmp.Or(s.findMissing(r, presenter, e), presenter.Remedy(e)); !hint.IsZero() {
 			x.Hints = x.Codes.SayAll("hints", []message.Message{hint})
 		}
-		s.explainStall(r.Context(), presenter.View, e, &x)
+		facts.Diagnosis = x.Codes.Of("hints.0", cmp.Or(x.Hints...))
+		facts.Progress = s.explainProgress(r.Context(), presenter.View, e, &x)
 	}
-	x.Paused, x.Pausing = presenter.Pauses(e)
-	x.Outage = presenter.Outage(e)
-	x.Warning = x.Codes.Say("warning", present.TrainingWarning(e))
-	x.Requeued = x.Codes.Say("requeued", presenter.Requeued(e))
+	presenter.ExplainConditions(&x, e, facts)
 	x.Hints, x.Waited = api.NonNil(x.Hints), api.NonNil(x.Waited)
 	return handler.Answer(w, http.StatusOK, x)
 }
 
-// explainStall adds to x whether a started experiment is stalled, slow or waiting for data, or
-// ended in a stall, and what it is using.
-func (s *Handlers) explainStall(ctx context.Context, v fsm.View, e *fsm.Experiment, x *api.Explanation) {
+// explainProgress adds to x what a started experiment is using, and whether it has the stacks of a
+// stall. It returns the progress of a running one.
+func (s *Handlers) explainProgress(ctx context.Context, v fsm.View, e *fsm.Experiment, x *api.Explanation) api.Progress {
 	if e.Status != fsm.Running {
 		a := v.Attempt(e.Token)
 		x.HasStacks = a != nil && a.Class != fsm.ClassCompleted && (a.StallReported > 0 || a.Class == fsm.ClassStalled)
-		return
+		return api.Progress{}
 	}
 	p := s.Live.Progress(ctx, e.ID)[e.ID]
-	x.Stall, x.Slow, x.LoaderWait = p.Stall, p.Slow, p.LoaderWait
 	x.Activity = x.Codes.Say("activity", s.Live.Activity(ctx, v.Attempt(e.Token), p))
 	if p.Stall != nil {
 		x.Left, x.HasStacks = nil, true // the leader may not have heard of the stall yet
 	}
+	return p
 }
 
 func (s *Handlers) Checkpoints(w http.ResponseWriter, r *http.Request) error {

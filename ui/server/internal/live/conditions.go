@@ -67,43 +67,80 @@ func (s *Status) Silence(ctx context.Context, node string) time.Duration {
 	return 0
 }
 
-// of reports why an open attempt is frozen (and since when), is unreachable, or shares a GPU by
-// mistake.
-func (x alerts) of(a *fsm.Attempt) (why message.Message, frozen *time.Time) {
+// alert is a problem of an open attempt. The zero value is none.
+type alert struct {
+	why       message.Message
+	condition api.Condition
+	frozen    *time.Time // since when the attempt is frozen, or nil
+}
+
+func newAlert(t api.ConditionType, severity api.Severity, why message.Message, frozen *time.Time) alert {
+	if why.IsZero() {
+		return alert{}
+	}
+	return alert{why, api.NewCondition(t, severity, why, message.Message{}), frozen}
+}
+
+// of reports whether an open attempt is frozen, is unreachable, or shares a GPU by mistake.
+func (x alerts) of(a *fsm.Attempt) alert {
 	if f, is := x.frozen[a.Token]; is {
-		return present.FrozenMessage(f, time.Now()), &f.Since
+		t := api.ConditionFrozen
+		if f.Presumed {
+			t = api.ConditionUnreachable
+		}
+		return newAlert(t, api.SeverityError, present.FrozenMessage(f, time.Now()), &f.Since)
 	}
 	if why := present.Unheard(a, x.silent); !why.IsZero() {
-		return why, nil
+		return newAlert(api.ConditionUnreachable, api.SeverityError, why, nil)
 	}
+	why := x.wrongGPU[a.Experiment]
 	for _, p := range a.Parts() {
 		for _, uuid := range p.GPUs {
 			why = cmp.Or(why, x.crowded[uuid])
 		}
 	}
-	return cmp.Or(x.wrongGPU[a.Experiment], why), nil
+	return newAlert(api.ConditionSharedGPU, api.SeverityWarning, why, nil)
 }
 
-// FillAlerts adds alerts to the running experiments in shown.
-func (s *Status) FillAlerts(ctx context.Context, view fsm.View, shown []api.Experiment) {
+// FillRunning adds progress, alerts and the conditions that follow from them to the running
+// experiments in shown. A hidden one gets no progress.
+func (s *Status) FillRunning(ctx context.Context, view fsm.View, shown []api.Experiment) {
 	if !slices.ContainsFunc(shown, func(x api.Experiment) bool { return x.Status == fsm.Running }) {
 		return
 	}
+	progress := s.progress(ctx, shown)
 	alerts := s.alerts(ctx)
+	presenter := present.New(view)
 	for i := range shown {
 		x := &shown[i]
-		if e := view.Experiment(x.ID); x.Status == fsm.Running && e != nil {
-			if a := view.Attempt(e.Token); a != nil {
-				var why message.Message
-				why, x.FrozenSince = alerts.of(a)
-				x.Reason = x.Codes.Say("reason", why)
+		if x.Status != fsm.Running {
+			continue
+		}
+		e := view.Experiment(x.ID)
+		if e == nil {
+			continue
+		}
+		var live present.Live
+		if p, known := progress[x.ID]; known && !x.Hidden {
+			live.Progress = p
+			onlyLoaderWait := p.LoaderWait != nil && p.Epoch == 0 && p.Fraction == 0
+			if !onlyLoaderWait {
+				p.LoaderWait = nil
+				x.Progress = &p
 			}
 		}
+		if a := view.Attempt(e.Token); a != nil {
+			found := alerts.of(a)
+			live.Alert = found.condition
+			x.FrozenSince = found.frozen
+			x.Reason = x.Codes.Say("reason", found.why)
+		}
+		presenter.SetConditions(x, e, live)
 	}
 }
 
-// Condition describes the state of an experiment that is neither pending nor held.
-func (s *Status) Condition(ctx context.Context, presenter *present.Presenter, e *fsm.Experiment) message.Message {
+// Sentence describes the state of an experiment that is neither pending nor held.
+func (s *Status) Sentence(ctx context.Context, presenter *present.Presenter, e *fsm.Experiment) message.Message {
 	a := presenter.View.Attempt(e.Token)
 	switch {
 	case a == nil && !e.Message.IsZero():
@@ -113,8 +150,8 @@ func (s *Status) Condition(ctx context.Context, presenter *present.Presenter, e 
 	case !a.Open():
 		return presenter.Outcome(a)
 	}
-	if why, frozen := s.alerts(ctx).of(a); !why.IsZero() {
-		return present.Standing(presenter.Outcome(a), why, frozen != nil)
+	if found := s.alerts(ctx).of(a); !found.why.IsZero() {
+		return present.Standing(presenter.Outcome(a), found.why, found.frozen != nil)
 	}
 	if a.State == fsm.AttemptAssigned {
 		if why := s.machines.Reasons(ctx, []uint64{e.ID})[e.ID]; why.Code() == "plan.stalled" {

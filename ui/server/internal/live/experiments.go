@@ -9,12 +9,12 @@ import (
 	"github.com/deveronica/cvlab/ui/present"
 )
 
-// FillIn adds wait reasons, progress and expected times, which are not in the replicated state.
+// FillIn adds what is not in the replicated state: wait reasons, progress, expected times and live
+// conditions.
 func (s *Status) FillIn(ctx context.Context, v fsm.View, shown []api.Experiment) {
 	s.FillReasons(ctx, v, shown)
-	s.progress(ctx, shown)
+	s.FillRunning(ctx, v, shown)
 	s.FillTimes(ctx, v, shown)
-	s.FillAlerts(ctx, v, shown)
 }
 
 // FillReasons adds wait reasons and transfers to the pending experiments.
@@ -57,8 +57,8 @@ func (s *Status) FillReasons(ctx context.Context, v fsm.View, shown []api.Experi
 	}
 }
 
-// progress adds progress to the running experiments in list.
-func (s *Status) progress(ctx context.Context, list []api.Experiment) {
+// progress returns the progress of the running experiments in list that are not hidden.
+func (s *Status) progress(ctx context.Context, list []api.Experiment) map[uint64]api.Progress {
 	var ids []uint64
 	for _, e := range list {
 		if e.Status == fsm.Running && !e.Hidden {
@@ -66,17 +66,9 @@ func (s *Status) progress(ctx context.Context, list []api.Experiment) {
 		}
 	}
 	if len(ids) == 0 {
-		return
+		return nil
 	}
-	known := s.charts.Progress(ctx, ids)
-	for i := range list {
-		if p, ok := known[list[i].ID]; ok && list[i].Status == fsm.Running && !list[i].Hidden {
-			list[i].LoaderWait, p.LoaderWait = p.LoaderWait, nil
-			if list[i].LoaderWait == nil || p.Epoch > 0 || p.Fraction > 0 { // else p has nothing more
-				list[i].Progress = &p
-			}
-		}
-	}
+	return s.charts.Progress(ctx, ids)
 }
 
 // Progress returns the progress of running experiments, by ID.

@@ -1,0 +1,28 @@
+package api
+
+import (
+	"encoding/json"
+	"testing"
+	"time"
+)
+
+func TestConditionUsesTheTimeZoneOfTheReader(t *testing.T) {
+	lost := time.Date(2026, 3, 1, 2, 44, 30, 0, time.UTC)
+	resumed := lost.Add(6 * time.Minute)
+	outage := Outage{Node: "gpu2", OfflineAt: &lost, State: Resumed, Nodes: []string{"gpu3"}, RestartedAt: &resumed}
+	data, err := json.Marshal(outage.Condition())
+	if err != nil {
+		t.Fatal(err)
+	}
+	var c Condition
+	if err := json.Unmarshal(data, &c); err != nil {
+		t.Fatal(err)
+	}
+	if want := "gpu2 went offline at 2026-03-01 02:44 UTC; resumed on gpu3 at 2026-03-01 02:50 UTC"; c.Message != want {
+		t.Errorf("Message = %q, want %q", c.Message, want)
+	}
+	seoul := resumed.In(time.FixedZone("KST", 9*60*60))
+	if got, want := c.Text(seoul), "gpu2 went offline at 11:44; resumed on gpu3 at 11:50"; got != want {
+		t.Errorf("Text() = %q, want %q", got, want)
+	}
+}
