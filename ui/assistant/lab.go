@@ -131,30 +131,38 @@ func summary(e api.Experiment) string {
 		v := e.Metrics[name]
 		parts = append(parts, fmt.Sprintf("%s last %s (min %s, max %s)", clean(name), value(v.Last), value(v.Min), value(v.Max)))
 	}
+	now := time.Now().UTC()
 	switch p := e.Progress; {
 	case e.Stalled():
-		parts = append(parts, clean(p.Stall.Sentence), "remaining time unknown (read_stacks shows where it is stuck)")
+		parts = append(parts, "remaining time unknown (read_stacks shows where it is stuck)")
 	case p != nil && e.Status == fsm.Running:
 		parts = append(parts, fmt.Sprintf("%.0f%% done", 100*p.Fraction))
-		if p.Slow != nil {
-			parts = append(parts, clean(p.Slow.Sentence))
-		}
 	}
 	if e.ExpectedStart != nil || e.ExpectedEnd != nil {
-		parts = append(parts, e.ExpectedText(time.Now().UTC()))
+		parts = append(parts, e.ExpectedText(now))
 	}
-	if pause := cmp.Or(e.Paused, e.Pausing); pause != nil {
-		parts = append(parts, clean(pause.Reason))
+	if e.Paused != nil {
+		parts = append(parts, clean(e.Paused.Reason))
 	}
-	if e.Outage != nil {
-		parts = append(parts, clean(e.Outage.Text(time.Now().UTC())))
-	} else if e.Requeued != "" {
-		parts = append(parts, clean(e.Requeued))
+	why := cmp.Or(e.Reason, e.ErrorLine, e.Message)
+	for _, c := range e.ListConditions() {
+		if c.Message != why {
+			parts = append(parts, describe(c, now))
+		}
 	}
-	if why := cmp.Or(e.Reason, e.ErrorLine, e.Message); why != "" {
+	if why != "" {
 		parts = append(parts, phrase(why))
 	}
 	return strings.Join(parts, "; ")
+}
+
+// describe formats a condition. It quotes the text, which may contain a program's output.
+func describe(c api.Condition, now time.Time) string {
+	text := fmt.Sprintf("%s: %q", clean(string(c.Severity)), clean(c.Text(now)))
+	if c.Remedy != "" {
+		text += fmt.Sprintf(" (remedy: %q)", clean(c.Remedy))
+	}
+	return text
 }
 
 // resultRow describes a run's metrics at the step where its goal is best.
@@ -266,20 +274,19 @@ func (t tools) why(ctx context.Context, in oneInput) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	return explain(w, time.Now().UTC()), nil
+}
+
+func explain(w api.Explanation, now time.Time) string {
 	var l list
-	now := time.Now().UTC()
 	l.line("%s", clean(w.Headline(now)))
-	for _, text := range w.Details() {
-		l.line("%s", clean(text))
+	l.unless(w.Subtitle(), "%s")
+	conditions := w.ListConditions()
+	for _, c := range conditions.Without(api.ConditionDiagnosis) { // it is among the hints
+		l.line("%s", describe(c, now))
 	}
-	if w.Stall != nil {
-		l.line("%s; remaining time unknown", clean(w.Stall.Sentence))
-	}
-	if w.Slow != nil {
-		l.line("%s", clean(w.Slow.Sentence))
-	}
-	if w.LoaderWait != nil {
-		l.line("%s", clean(w.LoaderWait.Sentence))
+	if conditions.Has(api.ConditionStalled) {
+		l.line("remaining time unknown")
 	}
 	if w.HasStacks {
 		l.line("read_stacks shows where it stalled")
@@ -312,7 +319,7 @@ func (t tools) why(ctx context.Context, in oneInput) (string, error) {
 	if !w.Status.Ended() {
 		l.line("Times are in UTC; the current time is %s.", when(now))
 	}
-	return l.String(), nil
+	return l.String()
 }
 
 func numbers(ids []uint64) string { return strings.Trim(fmt.Sprint(ids), "[]") }

@@ -204,7 +204,7 @@ func (w writer) startedOver(x *Event, e *fsm.Experiment, a *fsm.Attempt) []strin
 	x.Title = w.say("notify.title_started_over", "experiment", e.ID, "name", w.name(x))
 	x.Reason = w.say("notify.started_over", "attempt", a.Number, "program", w.view.Spec(e).ResumeProgram())
 	lines := []string{x.Reason}
-	lines = append(lines, w.restart(e)...)
+	lines = append(lines, w.conditions(present.New(w.view).Conditions(e))...)
 	if paused := w.view.Ancestors(a); len(paused) > 0 && paused[0].Class == fsm.ClassPaused {
 		lines = append(lines, w.say("notify.started_over_kept", "attempt", paused[0].Number))
 	}
@@ -214,12 +214,16 @@ func (w writer) startedOver(x *Event, e *fsm.Experiment, a *fsm.Attempt) []strin
 	return append(lines, w.say("notify.started_over_fix", "experiment", e.ID))
 }
 
-// restart describes an experiment's restart, unless it has resumed without a doubt.
-func (w writer) restart(e *fsm.Experiment) []string {
-	if r := present.New(w.view).Restart(e); r != nil && r.Doubtful {
-		return []string{r.Codes.Of("sentence", r.Sentence).In(w.language)}
+// conditions describes a run's conditions. It omits the warning, which has a field in Event, and
+// those about the run's place in the queue, which may be out of date when the notification arrives.
+func (w writer) conditions(list api.Conditions) (lines []string) {
+	for _, c := range list.Without(api.ConditionWarning, api.ConditionRequeued, api.ConditionPausing, api.ConditionOutage) {
+		lines = append(lines, c.Codes.Of("message", c.Message).In(w.language))
+		if c.Remedy != "" {
+			lines = append(lines, c.Codes.Of("remedy", c.Remedy).In(w.language))
+		}
 	}
-	return nil
+	return lines
 }
 
 // storage describes a machine's storage problem.
@@ -302,7 +306,8 @@ func (w writer) end(x *Event, e *fsm.Experiment, a *fsm.Attempt, h fsm.Happening
 	if e.ReadWith() == fsm.Unread {
 		lines = append(lines, w.say("training.unread"))
 	}
-	return slices.Concat(lines, w.restart(e), w.result(x.Result, e), w.metrics(x, e))
+	conditions := w.conditions(present.New(w.view).Conditions(e))
+	return slices.Concat(lines, conditions, w.result(x.Result, e), w.metrics(x, e))
 }
 
 // maxMetrics is the maximum number of metrics that the text lists.

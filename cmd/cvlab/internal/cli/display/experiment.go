@@ -79,20 +79,33 @@ func Since(e api.Experiment, now time.Time) string {
 	return term.Ago(e.CreatedAt, now)
 }
 
-// Note returns an experiment's wait reason, progress or final message.
+// Note returns an experiment's wait reason, progress or final message, with its conditions.
 func Note(e api.Experiment) string {
+	text := withConditions(e, note(e))
 	if e.Status != fsm.Running && e.Status != fsm.Completed {
-		return withWarning(e, note(e))
-	}
-	return WithRestart(e, withWarning(e, note(e)))
-}
-
-// withWarning appends an experiment's warning to a text that lacks it.
-func withWarning(e api.Experiment, text string) string {
-	if strings.Contains(text, e.Warning) {
 		return text
 	}
-	return strings.TrimPrefix(text+"; "+e.Warning, "; ")
+	return WithRestart(e, text)
+}
+
+// paceConditions are the conditions of which a note has at most one, in order of precedence.
+var paceConditions = []api.ConditionType{api.ConditionStalled, api.ConditionPausing, api.ConditionSlow}
+
+// withConditions appends to a text the conditions that it lacks, except for paceConditions and
+// those that are too long for a note.
+func withConditions(e api.Experiment, text string) string {
+	brief := e.ListConditions().Without(paceConditions...).Without(api.ConditionOutage, api.ConditionRestart, api.ConditionLoaderWait)
+	for _, c := range brief {
+		if said := c.Text(time.Now()); !strings.Contains(text, said) {
+			text = joinNotes(text, said)
+		}
+	}
+	return text
+}
+
+// joinNotes joins the parts that are not empty.
+func joinNotes(parts ...string) string {
+	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), "; ")
 }
 
 // WithRestart surrounds a text about an experiment with the state of its restart and the command
@@ -108,27 +121,20 @@ func WithRestart(e api.Experiment, text string) string {
 	} else if r.State == api.Resumed {
 		parts[0] = fmt.Sprintf("resumed with a warning, see cvlab show %d", e.ID)
 	}
-	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), "; ")
+	return joinNotes(parts...)
 }
 
 func note(e api.Experiment) string {
+	pace := e.ListConditions().Find(paceConditions...).Message
 	switch {
 	case e.Paused != nil:
 		return e.Paused.Reason
-	case e.Requeued != "" && e.Reason != "":
-		return e.Requeued + "; " + e.Reason
 	case e.Reason != "":
-		return e.Reason
-	case e.Stalled():
-		return e.Progress.Stall.Sentence
-	case e.Pausing != nil && e.Progress != nil:
-		return Progress(*e.Progress) + "; " + e.Pausing.Reason
-	case e.Pausing != nil:
-		return e.Pausing.Reason
-	case e.Progress != nil && e.Status == fsm.Running && e.Progress.Slow != nil:
-		return Progress(*e.Progress) + "; " + e.Progress.Slow.Sentence
-	case e.Progress != nil && e.Status == fsm.Running:
-		return Progress(*e.Progress)
+		return joinNotes(e.Requeued, e.Reason)
+	case e.Status == fsm.Running && e.Progress != nil && !e.Stalled():
+		return joinNotes(Progress(*e.Progress), pace)
+	case pace != "":
+		return pace
 	case e.Status == fsm.Failed && e.ExitCode != nil:
 		return strings.TrimRight(fmt.Sprintf("exit code %d: %s", *e.ExitCode, e.Message), ": ")
 	}

@@ -88,7 +88,7 @@ func (r Row) IDs() (ids []uint64) {
 // most active status.
 func (r Row) Lead() api.Experiment {
 	rank := func(e api.Experiment) int {
-		if e.Stalled() || Unreachable(e) || e.FrozenSince != nil {
+		if e.ListConditions().Worst().Severity == api.SeverityError || e.FrozenSince != nil {
 			return -1
 		}
 		return slices.Index([]fsm.Status{fsm.Running, fsm.Pending, fsm.Held, fsm.Failed, fsm.Completed, fsm.Cancelled}, e.Status)
@@ -254,8 +254,7 @@ func (r Row) summary() string {
 // Unreachable reports whether an experiment was last known to run on a machine that has since
 // stopped reporting.
 func Unreachable(e api.Experiment) bool {
-	code := e.Codes.Of("reason", e.Reason).Code()
-	return e.Status == fsm.Running && slices.Contains([]string{"api.machine_silent", "api.machine_silent_lease", "api.frozen_presumed"}, code)
+	return e.ListConditions().Has(api.ConditionUnreachable)
 }
 
 // Condition is like Status, but does not call an experiment running while its machine is out of
@@ -292,7 +291,7 @@ func ShortNote(e api.Experiment) string {
 	switch {
 	case e.Status == fsm.Failed && e.Message != "":
 		line, _, _ := strings.Cut(e.Message, "\n")
-		return withWarning(e, line)
+		return withConditions(e, line)
 	case e.Reason == "":
 		return Note(e)
 	}

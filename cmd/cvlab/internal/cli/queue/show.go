@@ -60,11 +60,10 @@ func printDetail(ios *term.IO, _ uint64, d shown) error {
 	line("status", status)
 	restart := cmp.Or(d.Restart, &api.Restart{}).Sentence
 	d.Restart = nil // it has a line of its own
-	if d.Outage != nil && d.Outage.RestartedAt == nil {
-		d.Requeued = "" // the outage says more
-	}
+	conditions := d.ListConditions()
+	d.Requeued = conditions.Find(api.ConditionRequeued).Message // an outage replaces it
 	line("why", display.Note(d.Experiment))
-	line("outage", d.Outage.Text(time.Now()))
+	line("outage", conditions.Find(api.ConditionOutage).Text(time.Now()))
 	line("restart", restart)
 	line("resuming", cmp.Or(d.IfInterrupted, &api.IfInterrupted{}).Sentence)
 	line("protected", protectionText(d.Protection, time.Now()))
@@ -159,13 +158,15 @@ func printDetail(ios *term.IO, _ uint64, d shown) error {
 	if err := printAttempts(ios, d); err != nil {
 		return err
 	}
+	for _, c := range conditions {
+		if c.Remedy != "" {
+			ios.Hint("%s", c.Remedy)
+		}
+	}
 	switch d.Status {
 	case fsm.Pending:
 		ios.Hint("See why it is pending: cvlab why %d", d.ID)
 	case fsm.Running:
-		if d.Stalled() {
-			ios.Hint("See where it is stuck: cvlab stack %d", d.ID)
-		}
 		ios.Hint("Follow its output: cvlab logs -f %d", d.ID)
 	default:
 		if d.StoppedEarly {

@@ -69,27 +69,27 @@ func Explain(ctx context.Context, c *client.Client, id uint64) (func(*term.IO) e
 func printWhy(ios *term.IO, id uint64, why explanation) error {
 	now, x := time.Now(), why.Explanation
 	say := func(format string, args ...any) { term.PrintText(ios.Stdout, "", fmt.Sprintf(format, args...)) }
-	if x.Outage != nil && x.Outage.RestartedAt == nil {
-		x.Requeued = "" // the outage says more
+	sayEach := func(texts ...string) {
+		for _, text := range texts {
+			if text != "" {
+				say("%s", text)
+			}
+		}
 	}
-	for _, text := range append([]string{x.Headline(now)}, x.Details()...) {
-		say("%s", text)
+	say("%s", x.Headline(now))
+	sayEach(x.Subtitle())
+	conditions := x.ListConditions().Without(api.ConditionDiagnosis) // it is among the hints
+	pace := []api.ConditionType{api.ConditionStalled, api.ConditionSlow, api.ConditionLoaderWait}
+	for _, c := range conditions.Without(pace...) {
+		sayEach(c.Text(now), c.Remedy)
 	}
-	if x.Outage != nil {
-		say("%s", x.Outage.Text(now))
+	sayEach(x.Activity)
+	for _, t := range pace { // these explain the activity
+		sayEach(conditions.Find(t).Text(now))
 	}
-	if x.Activity != "" {
-		say("%s", x.Activity)
-	}
-	if x.Stall != nil {
-		say("%s", x.Stall.Sentence)
+	stalled := conditions.Has(api.ConditionStalled)
+	if stalled {
 		say("Remaining time: unknown")
-	}
-	if x.Slow != nil {
-		say("%s", x.Slow.Sentence)
-	}
-	if x.LoaderWait != nil {
-		say("%s", x.LoaderWait.Sentence)
 	}
 	printPlaces(ios, x, now)
 	if x.Start != "" {
@@ -106,7 +106,7 @@ func printWhy(ios *term.IO, id uint64, why explanation) error {
 	}
 	printStacks(ios, why, now)
 	switch {
-	case x.Stall != nil:
+	case stalled:
 		ios.Hint("Open a shell inside it: cvlab exec %d", id)
 	case x.Estimate != nil:
 		verb := "Starts"
@@ -122,7 +122,7 @@ func printWhy(ios *term.IO, id uint64, why explanation) error {
 		ios.Hint("View its output: cvlab logs %d", id)
 		ios.Hint("Debug it in a shell: cvlab shell --like %d", id)
 	}
-	if x.Status == fsm.Running && x.Stall == nil {
+	if x.Status == fsm.Running && !stalled {
 		ios.Hint("See where it spends its time: cvlab stack %d", id)
 	}
 	return nil

@@ -12,10 +12,15 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// briefWhy returns the headline, the most useful other fact, and where to find more. It shortens
-// none of them, because a remedy is at the end of its sentence. A width of 0 means no limit.
+// briefWhy returns the headline, the worst condition or else the outlook, and where to find more.
+// It shortens none of them, because a remedy may end a sentence. A width of 0 means no limit.
 func briefWhy(x api.Explanation, width int, now time.Time) (lines []string) {
-	for _, text := range []string{x.Headline(now), x.Activity, mainFact(x, now)} {
+	worst := x.ListConditions().Worst()
+	fact := worst.Text(now)
+	if fact == "" {
+		fact = outlook(x, now)
+	}
+	for _, text := range []string{x.Headline(now), x.Activity, fact, worst.Remedy} {
 		if text != "" {
 			lines = append(lines, term.WrapAdvice(oneLine(text), width)...)
 		}
@@ -27,10 +32,10 @@ func briefWhy(x api.Explanation, width int, now time.Time) (lines []string) {
 // a command in two.
 func nextCommands(x api.Explanation, width int) string {
 	var commands []string
-	switch x.Status {
-	case fsm.Failed:
+	switch {
+	case x.Status == fsm.Failed:
 		commands = append(commands, fmt.Sprintf("Output: cvlab logs %d", x.ID), fmt.Sprintf("After a fix: cvlab rerun %d --current", x.ID))
-	case fsm.Running:
+	case x.Status == fsm.Running && !x.ListConditions().Has(api.ConditionStalled): // its remedy has the command
 		commands = append(commands, fmt.Sprintf("Where it spends its time: cvlab stack %d", x.ID))
 	}
 	commands = append(commands, fmt.Sprintf("More: cvlab why %d --details", x.ID))
@@ -40,25 +45,9 @@ func nextCommands(x api.Explanation, width int) string {
 	return strings.Join(commands, " · ")
 }
 
-// mainFact returns what matters most after the headline: a problem, or else what happens next.
-func mainFact(x api.Explanation, now time.Time) string {
+// outlook says what happens next to a run without conditions.
+func outlook(x api.Explanation, now time.Time) string {
 	switch {
-	case x.Status != fsm.Pending && len(x.Hints) > 0: // it names the cause
-		return x.Hints[0]
-	case x.Stall != nil:
-		return x.Stall.Sentence
-	case x.Warning != "":
-		return x.Warning
-	case x.Pausing != nil:
-		return x.Pausing.Reason
-	case x.Slow != nil:
-		return x.Slow.Sentence
-	case x.Outage != nil:
-		return x.Outage.Text(now)
-	case x.Requeued != "":
-		return x.Requeued
-	case x.LoaderWait != nil:
-		return x.LoaderWait.Sentence
 	case len(x.Hints) > 0:
 		return x.Hints[0]
 	case x.Start != "":
@@ -66,7 +55,7 @@ func mainFact(x api.Explanation, now time.Time) string {
 	case x.Left != nil:
 		return "Expected to finish " + x.Left.Text(now)
 	}
-	return cmp.Or(x.Details()...)
+	return x.Subtitle()
 }
 
 func oneLine(text string) string { return term.Plain(strings.Join(strings.Fields(text), " ")) }

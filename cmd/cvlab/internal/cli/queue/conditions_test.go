@@ -1,0 +1,48 @@
+package queue
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+func TestNewConditionIsPrinted(t *testing.T) {
+	const text, remedy = "Its GPU is throttled", "Check the fans of gpu2"
+	conditions := api.Conditions{
+		{Type: api.ConditionSlow, Severity: api.SeverityWarning, Message: "Slow"},
+		{Type: "throttled", Severity: api.SeverityError, Message: text, Remedy: remedy, Codes: api.Codes{"message": message.New("newer.code")}},
+	}
+	e := api.Experiment{ID: 7, Name: "vit", Status: fsm.Running, Conditions: conditions}
+	why := api.Explanation{ID: 7, Status: fsm.Running, Sentence: "running", Conditions: conditions}
+	show := func(ios *term.IO) error { return printDetail(ios, 7, shown{Detail: api.Detail{Experiment: e}}) }
+
+	wantPrinted(t, func(ios *term.IO) error { return printWhy(ios, 7, explanation{Explanation: why}) }, text+" "+remedy)
+	wantPrinted(t, func(ios *term.IO) error { return printQueue(ios, api.Queue{Experiments: []api.Experiment{e}}, "queue") }, "Slow; "+text)
+	wantPrinted(t, show, "why Slow; "+text)
+	if got := strings.Join(briefWhy(why, 0, time.Now()), "\n"); !strings.HasPrefix(got, "running\n"+text+"\n"+remedy+"\n") {
+		t.Errorf("the brief explanation lacks the worst condition:\n%s", got)
+	}
+	screen := &term.Buffer{Width: 80}
+	if err := show(&term.IO{Stdout: screen}); err != nil || !strings.Contains(screen.String(), remedy) {
+		t.Errorf("show lacks the remedy on a terminal (%v):\n%s", err, screen)
+	}
+}
+
+// An older node sends no list of conditions, but only the fields that repeat them.
+func TestPipedWhyKeepsItsOrder(t *testing.T) {
+	now := time.Now()
+	why := api.Explanation{
+		ID: 7, Status: fsm.Running, Sentence: "running", Requeued: "requeued", Pausing: &api.Pause{Reason: "pausing"}, Warning: "warning",
+		Outage:   &api.Outage{Node: "gpu2", State: api.StartedOver, Nodes: []string{"gpu3", "gpu4"}, RestartedAt: &now},
+		Activity: "activity", Slow: &api.Slowdown{Sentence: "slow"}, LoaderWait: &api.LoaderWait{Sentence: "loader"},
+		Left: &api.Estimate{At: now, Basis: "its pace"}, Hints: []string{"hint"}, Waited: []string{"waited"},
+	}
+	want := "running requeued pausing warning gpu2 went offline; started over on gpu3, gpu4 at " + api.ClockText(now, time.Now()) +
+		" activity slow loader Expected to finish any moment, based on its pace hint waited"
+	wantPrinted(t, func(ios *term.IO) error { return printWhy(ios, 7, explanation{Explanation: why}) }, want)
+}
