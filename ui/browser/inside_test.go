@@ -106,7 +106,7 @@ func TestWaitForDataIsShown(t *testing.T) {
 	wait.Sentence = wait.Codes.Say("sentence", message.New("stall.loader", "percent", 60, "utilization", 35, "advice", message.New("stall.loader_no_workers")))
 	l.change(func() { l.progress[id] = api.Progress{LoaderWait: wait} })
 	x := l.openAs("ana", fsm.Member, "/runs/1")
-	x.read("set num_workers above 0", "#run-loader")
+	x.read("set num_workers above 0", "#run-loader_wait")
 	x.picture("loader-wait")
 }
 

@@ -343,7 +343,7 @@ func TestAFailureShowsItsRemedy(t *testing.T) {
 	l := newLab(t)
 	id, _ := running(l, "bdb.BdbQuit\n")
 	l.finish(id, fsm.ClassUserError, 1, "bdb.BdbQuit")
-	l.open(fmt.Sprintf("/runs/%d", id)).read(fmt.Sprint("cvlab shell --like ", id), "#run-remedy")
+	l.open(fmt.Sprintf("/runs/%d", id)).read(fmt.Sprint("cvlab shell --like ", id), "#run-diagnosis")
 }
 
 func TestFailedRun(t *testing.T) {

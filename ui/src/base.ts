@@ -12,6 +12,7 @@ import "./live/sweeps";
 import "./live/tell";
 import "./parts/act";
 import "./parts/badge";
+import "./parts/conditions";
 import "./parts/copy";
 import "./parts/empty";
 import "./parts/estimate";

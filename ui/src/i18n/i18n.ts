@@ -70,7 +70,7 @@ export function pieces<T extends object>(of: T, field: Field<T>): Piece[] {
     const templates = catalogs[language.value].value;
     if (korean && !templates) return [{ text: "…", english: false }]; // no English while the Korean is on its way
     if (templates?.[message.code]) {
-      const rendered = render(message, templates, korean);
+      const rendered = render(message, templates, korean).map((x) => (x.time ? { text: when(x.text), english: false } : x));
       return korean ? rendered : [{ text: plain(rendered), english: false }];
     }
   }
@@ -112,4 +112,27 @@ function fill(label: string, values: Record<string, string | number>): string {
  */
 export function lazyLabels<K extends string>(en: Record<K, string>, ko: Record<K, string>): (label: K, values?: Record<string, string | number>) => string {
   return (label, values = {}) => fill((language.value === "ko" ? ko : en)[label], values);
+}
+
+const dates = new Map<string, Intl.DateTimeFormat>();
+
+/** Formats a time in the user's language and time zone. */
+export function date(at: Date, options: Intl.DateTimeFormatOptions): string {
+  const key = language.value + JSON.stringify(options);
+  if (!dates.has(key)) dates.set(key, new Intl.DateTimeFormat(language.value, { hourCycle: "h23", ...options }));
+  return dates.get(key)!.format(at);
+}
+
+/**
+ * Formats a time in the user's time zone on a 24-hour clock: "06:22", "tomorrow 06:22" or
+ * "Dec 26, 06:22". Every time of day in the web UI has this format.
+ */
+export function when(at: string | number, seconds = false): string {
+  const d = new Date(at);
+  const days = Math.round((new Date(d).setHours(12) - new Date().setHours(12)) / 86_400_000);
+  const time = date(d, {
+    hour: "2-digit", minute: "2-digit", ...(seconds && { second: "2-digit" }),
+    ...(days !== 0 && days !== 1 && { month: "short", day: "numeric" }), ...(Math.abs(days) > 180 && { year: "numeric" }),
+  });
+  return days === 1 ? t("forecast.tomorrow", { time }) : time;
 }

@@ -14,7 +14,12 @@ type Coded = Exclude<Message, string>;
 export type Templates = Readonly<Record<string, string>>;
 
 /** A part of a text. English parts are marked, so that screen readers pronounce them correctly. */
-export interface Piece { text: string; english: boolean }
+export interface Piece {
+  text: string;
+  english: boolean;
+  /** Whether text is a timestamp, which the caller formats in the reader's time zone. */
+  time?: boolean;
+}
 
 const place = /\{([a-z0-9_]+)(?:([,;~]?)|(\|)([^|}]*)\|?([^}]*))\}/; // any other brace is literal
 
@@ -45,7 +50,8 @@ function argument(v: unknown, templates: Templates, korean: boolean, mark = ""):
     const before = (i: number) => (!mark && !korean && i === v.length - 1 ? " and " : `${mark || ","} `);
     return v.flatMap((x, i) => [...(i ? [{ text: before(i), english: false }] : []), ...argument(x, templates, korean)]);
   }
-  const { word, code } = Object(v) as { word?: string; code?: string };
+  const { word, time, code } = Object(v) as { word?: string; time?: string; code?: string };
+  if (time) return [{ text: time, english: false, time: true }];
   if (code) return render(v as Coded, templates, korean);
   const text = word ? templates[`words.${word}`] || word : String(v ?? "");
   // A single name needs no language tag.

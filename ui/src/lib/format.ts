@@ -1,5 +1,7 @@
 import { signal } from "@preact/signals";
-import { language, t } from "../i18n/i18n";
+import { date, language } from "../i18n/i18n";
+
+export { when } from "../i18n/i18n"; // it is there because messages contain times
 
 /** The time now in milliseconds, once a second while somebody looks; what shows an age reads it. */
 export const now = signal(Date.now());
@@ -93,28 +95,6 @@ export function duration(seconds: number, most = 2): string {
 export function age(at: string | null): string {
   const seconds = at ? (now.value - Date.parse(at)) / 1000 : 0;
   return at ? duration(seconds, seconds < 3600 || seconds > 86400 ? 1 : 2) : "–";
-}
-
-const dates = new Map<string, Intl.DateTimeFormat>();
-
-function date(at: Date, options: Intl.DateTimeFormatOptions): string {
-  const key = language.value + JSON.stringify(options);
-  if (!dates.has(key)) dates.set(key, new Intl.DateTimeFormat(language.value, { hourCycle: "h23", ...options }));
-  return dates.get(key)!.format(at);
-}
-
-/**
- * Formats a time in the user's time zone on a 24-hour clock: "06:22", "tomorrow 06:22" or
- * "Dec 26, 06:22". Every time of day in the web UI has this format.
- */
-export function when(at: string | number, seconds = false): string {
-  const d = new Date(at);
-  const days = Math.round((new Date(d).setHours(12) - new Date().setHours(12)) / 86_400_000);
-  const time = date(d, {
-    hour: "2-digit", minute: "2-digit", ...(seconds && { second: "2-digit" }),
-    ...(days !== 0 && days !== 1 && { month: "short", day: "numeric" }), ...(Math.abs(days) > 180 && { year: "numeric" }),
-  });
-  return days === 1 ? t("forecast.tomorrow", { time }) : time;
 }
 
 /** Formats a time in full, for a tooltip. */

@@ -1,6 +1,7 @@
-import type { Experiment, Stall } from "../api.gen";
+import type { Experiment } from "../api.gen";
 import { t } from "../i18n/i18n";
 import { number } from "../lib/format";
+import { has } from "./conditions";
 import { Icon, type IconName } from "./icon";
 
 export type Status = Experiment["status"];
@@ -8,18 +9,13 @@ export type Status = Experiment["status"];
 /** A state as people see it: the cluster counts an unreachable or stalled experiment as running, a paused one as pending, and a trial that was stopped early as cancelled. */
 export type Shown = Status | "unreachable" | "stalled" | "paused" | "stopped";
 
-/** The stall of a running experiment, if it has stopped making progress. */
-export const stallOf = (e: Experiment): Stall | undefined => (e.status === "running" && e.progress?.stall) || undefined;
-
-const silence = ["api.machine_silent", "api.machine_silent_lease", "api.frozen_presumed"];
+/** Whether an experiment is running without making progress. */
+export const stalled = (e: Experiment): boolean => has(e, "stalled");
 
 /** Whether an experiment was last known to run on a machine that is out of contact with the cluster. */
-export function unreachable(e: Experiment): boolean {
-  const reason = e.codes?.reason;
-  return e.status === "running" && (!!e.frozen_since || (typeof reason === "object" && silence.includes(reason.code)));
-}
+export const unreachable = (e: Experiment): boolean => has(e, "unreachable") || has(e, "frozen");
 
-export const shownStatus = (e: Experiment): Shown => (unreachable(e) ? "unreachable" : stallOf(e) ? "stalled" : e.paused ? "paused" : e.stopped_early ? "stopped" : e.status);
+export const shownStatus = (e: Experiment): Shown => (unreachable(e) ? "unreachable" : stalled(e) ? "stalled" : e.paused ? "paused" : e.stopped_early ? "stopped" : e.status);
 
 const looks: Record<Shown, string> = {
   pending: "muted", running: "busy", completed: "good", failed: "bad", cancelled: "muted", held: "warn", unreachable: "warn", stalled: "warn", paused: "busy", stopped: "muted",

@@ -2,6 +2,7 @@ import type { Explanation, Kept, Transfer } from "../api.gen";
 import { language, t } from "../i18n/i18n";
 import { bytes, now, when } from "../lib/format";
 import { positionOf } from "../live/live";
+import { ConditionText } from "./conditions";
 import { aboutRange, deadline, startText, timeLeft, upcoming } from "./estimate";
 import { Said } from "./said";
 import { Bar } from "./spark";
@@ -29,7 +30,7 @@ export function Headline({ of: x }: { of: Explanation }) {
         {x.line > 0 && ` · ${inLine(positionOf({ id: x.id, position: x.line }))}`}
         {(x.estimate || x.status === "pending") && <> · <span data-start>{startText(x.estimate, !!x.paused, aboutRange)}</span></>}
       </p>
-      {x.requeued && <p class="warn"><Said of={x} field="requeued" /></p>}
+      {x.conditions?.map((c) => <p key={c.type}><ConditionText of={c} /></p>)}
       <PromisedStart of={x} />
     </>
   );

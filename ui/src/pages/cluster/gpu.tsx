@@ -7,7 +7,7 @@ import { shownName } from "../../lib/label";
 import { experiments, usage } from "../../live/live";
 import { Copy } from "../../parts/copy";
 import { Dialog } from "../../parts/dialog";
-import { Badge, stallOf } from "../../parts/badge";
+import { Badge, stalled } from "../../parts/badge";
 import { Left } from "../../parts/estimate";
 import { keptFor } from "../../parts/forecast";
 import { Icon } from "../../parts/icon";
@@ -61,7 +61,7 @@ function Holder({ device: d, gpu: g }: { device: Device; gpu: GPU }) {
           <Beside gpu={g} />
           {kept}
         </span>
-        <span class="far">{d.state !== "active" ? null : e && stallOf(e) ? <Badge status="stalled" /> : e?.progress && <><Bar share={e.progress.fraction} high={2} /><span class="muted">{percent(e.progress.fraction)}</span></>}</span>
+        <span class="far">{d.state !== "active" ? null : e && stalled(e) ? <Badge status="stalled" /> : e?.progress && <><Bar share={e.progress.fraction} high={2} /><span class="muted">{percent(e.progress.fraction)}</span></>}</span>
         <span class="time muted">{e?.pausing ? <span title={said(e.pausing, "reason")}>{t("cluster.pausing")}</span> : e && <Left of={e.expected_end} />}</span>
       </>
     );

@@ -6,7 +6,8 @@ import { shownName } from "../../lib/label";
 import { devices, positionOf } from "../../live/live";
 import { useRead } from "../../live/read";
 import { sweepPage, useSweep } from "../../live/sweeps";
-import { Badge, shownStatus, stallOf, unreachable, type Shown } from "../../parts/badge";
+import { Badge, shownStatus, stalled, unreachable, type Shown } from "../../parts/badge";
+import { ConditionText, notable, Notes } from "../../parts/conditions";
 import { Left, Start } from "../../parts/estimate";
 import { inLine } from "../../parts/forecast";
 import { places } from "../../parts/gpus";
@@ -66,15 +67,16 @@ export function Running({ group }: { group: Group }) {
   const e = group.find((x) => x.id === sweep?.best?.id) ?? group[0];
   const metric = mainMetric(e);
   const figure = metric ? <Curve experiment={e} metric={metric} /> : null;
-  const stall = group.map(stallOf).find(Boolean);
+  const stall = group.some(stalled);
   if (e.sweep !== null) {
     return <Line sign={group.some(unreachable) ? "unreachable" : stall ? "stalled" : "running"} href={sweepPage(e.project, e.sweep)} name={sweepName(e, sweep && shownName(sweep))} right={sweep && <Left of={sweep.expected_end} />} figure={figure}
       below={sweep && <><StateBar counts={sweepCounts(sweep, group)} /><span class="clip">{sweep.best && <><SweepBest sweep={sweep} /> · </>}<a class="name" href={`/queue?sweep=${e.sweep}`}>{countsText(sweepCounts(sweep, group), ["unreachable", "running", "paused", "pending", "failed"])}</a></span></>} />;
   }
   const p = e.progress;
+  const worst = notable(e)[0];
   const reached = p && (p.epochs > 0 || p.epoch === 0 ? percent(p.fraction) : t("home.epoch", { n: p.epoch }));
   return <Line sign={shownStatus(e)} href={`/runs/${e.id}`} name={nameOf(e)} right={<Left of={e.expected_end} />} figure={figure}
-    below={<>{p && !stall && (p.epochs > 0 || p.epoch === 0) && <Bar share={p.fraction} high={2} />}<span class="clip"><RestartState of={e} />{e.reason ? <span class="warn"><Said of={e} field="reason" /></span> : stall ? <span class="warn"><Said of={stall} field="sentence" /></span> : e.pausing ? <Said of={e.pausing} field="reason" /> : [reached, places(e, devices.value)].filter(Boolean).join(" · ")}</span></>} />;
+    below={<>{p && !stall && (p.epochs > 0 || p.epoch === 0) && <Bar share={p.fraction} high={2} />}<span class="clip"><RestartState of={e} />{worst ? <ConditionText of={worst} /> : [reached, places(e, devices.value)].filter(Boolean).join(" · ")}</span></>} />;
 }
 
 /** A finished experiment or sweep, with its best value or its error line. */
@@ -108,6 +110,7 @@ export function Waiting({ group, explain }: { group: Group; explain: (id: number
         {[e.status === "pending" && inLine(positionOf(e)), e.sweep !== null && countsText(countsOf(group))].filter(Boolean).map((s) => `${s} · `)}
         {e.requeued && <><span class="warn"><Said of={e} field="requeued" /></span> · </>}
         {e.paused ? <Said of={e.paused} field="reason" /> : x ? <Said of={x} field={x.summary ? "summary" : "sentence"} /> : t("queue.why")}
+        <Notes of={e} />
       </button>
     )} />;
 }

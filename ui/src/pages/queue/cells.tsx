@@ -2,7 +2,8 @@ import type { Experiment } from "../../api.gen";
 import { said, t } from "../../i18n/i18n";
 import { age, duration, exactly, now, percent } from "../../lib/format";
 import { devices } from "../../live/live";
-import { Badge, shownStatus, stallOf, unreachable } from "../../parts/badge";
+import { Badge, shownStatus, stalled, unreachable } from "../../parts/badge";
+import { ConditionText, notable, Notes } from "../../parts/conditions";
 import { Left, Start } from "../../parts/estimate";
 import { places } from "../../parts/gpus";
 import { RestartState } from "../../parts/restart";
@@ -21,7 +22,7 @@ export function Priority({ experiment: { priority, ended_at } }: { experiment: E
 
 /** An experiment's status. fresh marks a failure not yet seen in this browser. */
 export function State({ experiment: e, fresh }: { experiment: Experiment; fresh?: boolean }) {
-  const p = (e.status === "running" && !stallOf(e)) || e.paused ? e.progress : null;
+  const p = (e.status === "running" && !stalled(e)) || e.paused ? e.progress : null;
   return (
     <span class="state">
       <Badge status={shownStatus(e)} bare={((!unreachable(e) && !!p) || !!e.transfer) && e.priority !== "normal"} />
@@ -41,6 +42,7 @@ export function WaitReason({ experiment: e }: { experiment: Experiment }) {
       {e.status === "pending" && <><Start of={e} /> · </>}
       {e.requeued && <><span class="warn"><Said of={e} field="requeued" /></span> · </>}
       {e.paused ? <Said of={e.paused} field="reason" /> : briefReason(e) ?? (e.reason ? <Said of={e} field="reason" /> : t("queue.why"))}
+      <Notes of={e} />
     </>
   );
 }
@@ -51,17 +53,18 @@ export function Where({ experiment: e, why }: { experiment: Experiment; why: () 
   const metric = mainMetric(e);
   const attempts = e.attempt - (e.continues?.attempt ?? 0);
   const shown = <span class="muted">{metric && <> · <Headline of={e} metric={metric} /></>}{!metric && e.training_count && ` · ${t("result.trainings", { n: e.training_count })}`}{attempts > 1 + e.pauses && ` · ${t("queue.attempts", { n: attempts })}`}{e.pauses > 0 && ` · ${t("queue.pauses", { n: e.pauses })}`}</span>;
-  const trouble = stallOf(e) ?? e.progress?.slow;
-  const warning = e.warning && <span class="warn" title={said(e, "warning")}> · <Said of={e} field="warning" /></span>;
+  const conditions = notable(e);
+  const onSchedule = conditions.every((c) => c.type === "warning");
   switch (e.status) {
     case "running":
-      return <span class="clip2"><RestartState of={e} />{places(e, devices.value)}{e.cancelling ? ` · ${t("queue.cancelling")}` : e.reason ? <span class="warn"> · <Said of={e} field="reason" /></span> : trouble ? <span class="warn"> · <Said of={trouble} field="sentence" /></span> : <> · {e.pausing ? <Said of={e.pausing} field="reason" /> : <Left of={e.expected_end} />}</>}{warning}{shown}</span>;
+      return <span class="clip2"><RestartState of={e} />{places(e, devices.value)}{e.cancelling ? ` · ${t("queue.cancelling")}` : onSchedule && <> · <Left of={e.expected_end} /></>}<Notes of={e} />{shown}</span>;
     case "pending": case "held":
       return <button type="button" class="why" title={`${t("queue.why")} ${said(e, "reason")}`} onClick={why}><span class="clip2"><WaitReason experiment={e} /></span></button>;
     case "failed":
-      return <a class="bad" href={`/runs/${e.id}#error`} title={[said(e, "message"), t("log.see")].filter(Boolean).join("\n")}><span class="clip2"><Ended experiment={e} />{warning}</span></a>;
+      return <a class="bad" href={`/runs/${e.id}#error`} title={[said(e, "message"), t("log.see")].filter(Boolean).join("\n")}><span class="clip2"><Ended experiment={e} /><Notes of={e} /></span></a>;
   }
-  if (e.warning) return <a class="warn" href={`/runs/${e.id}`} title={said(e, "warning")}><span class="clip2"><Said of={e} field="warning" /></span></a>;
+  const worst = conditions[0];
+  if (worst) return <a class="warn" href={`/runs/${e.id}`} title={said(worst, "message")}><span class="clip2"><ConditionText of={worst} /></span></a>;
   return <span class="muted clip2"><RestartState of={e} />{(e.status === "completed" || !e.message) && e.node ? e.node : <Said of={e} field="message" />}{shown}</span>;
 }
 

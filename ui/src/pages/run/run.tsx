@@ -22,7 +22,7 @@ import { logFiles } from "../../log/files";
 import { LogView } from "../../log/view";
 import { Gallery } from "../../media/gallery";
 import { Act } from "../../parts/act";
-import { Badge, shownStatus, stallOf } from "../../parts/badge";
+import { Badge, shownStatus } from "../../parts/badge";
 import { copy } from "../../parts/copy";
 import { ask } from "../../parts/dialog";
 import { Empty } from "../../parts/empty";
@@ -34,6 +34,7 @@ import { Skeleton } from "../../parts/skeleton";
 import { Bar } from "../../parts/spark";
 import { toast } from "../../parts/toast";
 import { BestCheckpoint, useBest } from "./best";
+import { ConditionLine, Diagnosis } from "./conditions";
 import { Config } from "./config";
 import { Files } from "./files";
 import { Overview } from "./overview";
@@ -42,8 +43,8 @@ import { debug, mayNotSubmit, Shell } from "./shell";
 import { RetryWith, RunAFix } from "./retry";
 import { EarlierOutput, PauseNotices, type Controls } from "./slicing";
 import { System } from "./system";
-import { Reason, Remedy } from "./waiting";
-import { outageText, runTime, sweepAddress, where } from "./words";
+import { Reason } from "./waiting";
+import { runTime, sweepAddress, where } from "./words";
 
 const tabs = ["overview", "log", "media", "config", "files", "system", "shell"] as const;
 type Tab = (typeof tabs)[number];
@@ -87,7 +88,7 @@ function useRun(id: number): { run: Detail | null; error: number; refresh: () =>
   }, [id, live?.index, anew.value, round]);
   const known = run?.id === id ? run : null;
   // An event's result row may be partial, so the complete one stays until the next response.
-  const newer = known && live && live.index > known.index ? { ...known, ...live, label: live.label ?? "", result: known.result } : known;
+  const newer = known && live && live.index > known.index ? { ...known, ...live, label: live.label ?? "", conditions: live.conditions ?? null, result: known.result } : known;
   // Estimates change without a new index. The live ones are those that the lists show.
   return { run: newer && live ? { ...newer, expected_start: live.expected_start, expected_end: live.expected_end } : newer, error, refresh: () => setRound((n) => n + 1) };
 }
@@ -196,7 +197,6 @@ function Ranks({ run, attempt, now: chosen }: { run: Detail; attempt: number; no
 function About({ run, best, goal, controls }: { run: Detail; best: Located | null; goal: string; controls: Controls }) {
   const p = run.progress;
   const running = run.status === "running";
-  const stall = stallOf(run);
   return (
     <section class="about" aria-label={t("run.about")}>
       <div class="glance">
@@ -219,16 +219,11 @@ function About({ run, best, goal, controls }: { run: Detail; best: Located | nul
       </div>
       <MainValues run={run} goal={goal} />
       <PauseNotices {...controls} />
-      {run.outage && <p class="why" id="run-outage"><Icon name="warning" size={14} /> <span class="warn">{outageText(run.outage)}</span></p>}
-      {run.requeued && (!run.outage || run.outage.restarted_at) && <p class="why" id="run-requeued"><Icon name="warning" size={14} /> <span class="warn"><Said of={run} field="requeued" /></span></p>}
-      {!run.paused && <Reason run={run} />}
-      {stall && <p class="why"><Icon name="stalled" size={14} /> <span class="warn"><Said of={stall} field="sentence" /> <a href="?tab=system">{it("stacks.see")}</a></span></p>}
-      {running && !stall && p?.slow && <p class="why"><Icon name="warning" size={14} /> <span class="warn"><Said of={p.slow} field="sentence" /></span></p>}
-      {running && run.loader_wait && <p class="why" id="run-loader"><Icon name="warning" size={14} /> <span class="warn"><Said of={run.loader_wait} field="sentence" /></span></p>}
+      {run.conditions?.map((c) => <ConditionLine key={c.type} of={c} run={run} />)}
+      {!run.paused && !running && <Reason run={run} />}
       {run.status === "cancelled" && run.message && <p class="why"><Icon name="cancelled" size={14} /> <span><Said of={run} field="message" how /></span></p>}
-      {run.warning && <p class="why"><Icon name="warning" size={14} /> <span class="warn"><Said of={run} field="warning" /></span></p>}
       {run.status === "failed" && <Failure run={run} />}
-      {run.status === "failed" && <Remedy run={run} />}
+      {run.status === "failed" && <Diagnosis run={run} />}
       {(run.status === "failed" || (run.status === "cancelled" && !run.stopped_early && !!run.spec.code)) && <RunAFix run={run} />}
       {best && <BestCheckpoint best={best} />}
     </section>

@@ -36,7 +36,7 @@ function protectionText({ saved_at, newest_at, copy_within_s }: Protection): str
   return st(copy_within_s ? "protected.earlier" : "protected.copying", { age: age(saved_at), bound: duration(copy_within_s) });
 }
 
-/** The lines in a run's header about its pause, its restart, and what an interruption would do. */
+/** The lines in a run's header about its pause, and about what an interruption would do. */
 export function PauseNotices(controls: Controls) {
   const { run } = controls;
   const outlook = run.if_interrupted;
@@ -49,8 +49,6 @@ export function PauseNotices(controls: Controls) {
           <span><PauseReason of={run.paused} /> · {st("paused.since", { time: when(run.paused.since) })} · <b>{startText(run.expected_start, true, aboutRange)}</b></span>
         </p>
       )}
-      {run.pausing && <p class="why" id="run-pausing"><Icon name="paused" size={14} /><span><PauseReason of={run.pausing} /></span></p>}
-      {run.restart?.doubtful && <p class="why" id="run-restart"><Icon name="warning" size={14} /><span class="warn"><Said of={run.restart} field="sentence" /></span></p>}
       {outlook && (
         <p class="why" id="run-if-interrupted">
           <Icon name={outlook.command ? "warning" : "pending"} size={14} />

@@ -13,7 +13,7 @@ export function Reason({ run }: { run: Detail }) {
   if (!run.reason && !pending) return null;
   return (
     <p class="why" id="run-reason">
-      <Icon name={run.status === "running" ? "warning" : "pending"} size={14} />
+      <Icon name="pending" size={14} />
       <span>
         {pending && <b>{inLine(positionOf(run))} · {startText(run.expected_start, false, aboutRange)}</b>}
         {pending && run.reason && " · "}
@@ -21,13 +21,6 @@ export function Reason({ run }: { run: Detail }) {
       </span>
     </p>
   );
-}
-
-/** The line in a failed run's header that says how to proceed, if the cause is a known one. */
-export function Remedy({ run }: { run: Detail }) {
-  const x = useRead<Explanation>(`/api/queue/${run.id}/why`, 0, [run.attempt]).answer;
-  if (x?.status !== "failed" || !x.hints?.length) return null;
-  return <p class="why" id="run-remedy"><Icon name="warning" size={14} /> <span><Said of={x} field="hints.0" /></span></p>;
 }
 
 /** The end of a run's timeline: why it has waited, and the basis of its expected start or end. */

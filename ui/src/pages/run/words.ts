@@ -1,4 +1,4 @@
-import type { Attempt, Detail, Device, Outage } from "../../api.gen";
+import type { Attempt, Detail, Device } from "../../api.gen";
 import { said, t } from "../../i18n/i18n";
 import { duration, when } from "../../lib/format";
 import { outcome } from "../../parts/said";
@@ -17,14 +17,6 @@ export function ending(a: Attempt): string {
   const words = outcome(a);
   const ran = a.started_at && a.ended_at ? (Date.parse(a.ended_at) - Date.parse(a.started_at)) / 1000 : 0;
   return ran >= 1 ? t("run.after", { what: words, time: duration(ran) }) : words;
-}
-
-/** Formats an outage: "gpu2 went offline at 02:44; restarted on gpu3 at 02:50". */
-export function outageText(o: Outage): string {
-  const lost = o.offline_at ? t("outage.at", { node: o.node, time: when(o.offline_at) }) : t("outage", { node: o.node });
-  if (!o.restarted_at) return lost;
-  const state = o.state as "resumed" | "restarted" | "started_over";
-  return `${lost}; ${t(`outage.${state}`, { nodes: (o.nodes ?? []).join(", "), time: when(o.restarted_at) })}`;
 }
 
 /** From where an attempt went on, or why a later one began from the start; "" when there is nothing to say. */
