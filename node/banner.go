@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"slices"
 	"time"
@@ -17,7 +16,7 @@ import (
 type Banner struct {
 	Cluster string
 	Node    string
-	GPUs    string // human-readable summary
+	GPUs    message.Message // human-readable summary
 	// Accounts describes the accounts under which experiments run on this machine.
 	Accounts message.Message
 	// Unable is why this machine runs no experiments, or zero.
@@ -94,15 +93,15 @@ func (n *Node) WaitForLeader(ctx context.Context, say func(message.Message)) err
 }
 
 // cards returns a human-readable summary of the local GPUs.
-func (n *Node) cards() string {
+func (n *Node) cards() message.Message {
 	r := n.monitor.Reading()
 	if awaited(r) {
-		return "unknown: the driver has not responded yet"
+		return message.Plain("unknown: the driver has not responded yet")
 	}
 	if len(r.GPUs) == 0 {
-		return fmt.Sprintf("none; experiments run on %d CPU slots", n.o.CPUSlots)
+		return message.New("cli.banner_no_gpus", "slots", n.o.CPUSlots)
 	}
-	return gpu.Summary(r.GPUs) + " (" + r.Source + ")"
+	return message.Plain(gpu.Summary(r.GPUs) + " (" + r.Source + ")")
 }
 
 // awaited reports whether there may be GPUs whose driver has not responded yet, or has returned

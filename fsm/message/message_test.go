@@ -175,6 +175,20 @@ func catalogue(t *testing.T, l message.Language) map[string]string {
 	return all
 }
 
+// takesCode reports whether a function's first argument, the given literal, is a message's code.
+func takesCode(function ast.Expr, literal string) bool {
+	f, ok := function.(*ast.SelectorExpr)
+	if !ok {
+		return false
+	}
+	// Unlike other methods of that name, the command line's IO.Text takes AREA.NAME.
+	if f.Sel.Name == "Text" {
+		return strings.Contains(literal, ".")
+	}
+	of, named := f.X.(*ast.Ident)
+	return named && of.Name == "message" && (f.Sel.Name == "New" || f.Sel.Name == "Err")
+}
+
 // The catalog contains exactly the messages that the code uses, with the arguments that the code
 // passes.
 func TestTheCatalogueIsWhatTheProgramSays(t *testing.T) {
@@ -205,13 +219,8 @@ func TestTheCatalogueIsWhatTheProgramSays(t *testing.T) {
 			if !ok || len(call.Args) == 0 || call.Ellipsis.IsValid() {
 				return true
 			}
-			f, ok := call.Fun.(*ast.SelectorExpr)
-			if ok {
-				of, named := f.X.(*ast.Ident)
-				ok = named && of.Name == "message" && (f.Sel.Name == "New" || f.Sel.Name == "Err")
-			}
 			lit, literal := call.Args[0].(*ast.BasicLit)
-			if !ok || !literal {
+			if !literal || !takesCode(call.Fun, lit.Value) {
 				return true
 			}
 			code, _ := strconv.Unquote(lit.Value)

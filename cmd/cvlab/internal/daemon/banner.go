@@ -38,7 +38,10 @@ func printBanner(ctx context.Context, ios *term.IO, n *node.Node, pages bool) er
 		fmt.Fprintln(ios.Stderr, "cvlab: this process is PID 1 of its container, so stopping or restarting the container also stops its runs")
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, ios.Reword("\ncluster  %s\nnode     %s\nGPUs     %s\naccounts %s\n"), w.Cluster, w.Node, ios.Reword(w.GPUs), local.SudoPath(w.Accounts.In(ios.Wording())))
+	fmt.Fprintf(&b, "\ncluster  %s\n", w.Cluster)
+	fmt.Fprintf(&b, "%-8s %s\n", ios.Text("cli.label_machine"), w.Node)
+	fmt.Fprintf(&b, "GPUs     %s\n", w.GPUs.In(ios.Wording()))
+	fmt.Fprintf(&b, "accounts %s\n", local.SudoPath(w.Accounts.In(ios.Wording())))
 	if !w.Unable.IsZero() {
 		fmt.Fprintf(&b, "warning  this machine %s\n", term.PlainLines(w.Unable.In(ios.Wording())))
 	}

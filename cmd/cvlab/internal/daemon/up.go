@@ -177,7 +177,7 @@ func JoinRunning(ctx context.Context, ios *term.IO, f *config.NodeFlags, dir, pe
 		if err := c.JoinOther(ctx, peer, ""); err != nil {
 			return true, fmt.Errorf("cvlab is already running here (PID %d) as a member of %s: %w", here.PID, before.Name, err)
 		}
-		fmt.Fprintf(ios.Stdout, ios.Reword("The running node (PID %d) has reached %s and is notifying the other members\n"), here.PID, peer)
+		fmt.Fprintln(ios.Stdout, ios.Text("cli.join_reached", "pid", here.PID, "peer", peer))
 		return true, nil
 	}
 	token, err := JoinToken(ctx, ios, f)
@@ -206,7 +206,7 @@ func JoinRunning(ctx context.Context, ios *term.IO, f *config.NodeFlags, dir, pe
 	if why := datadir.ReadJoinError(dir); why != "" {
 		return true, errors.New(strings.TrimSpace(why))
 	}
-	fmt.Fprintf(ios.Stdout, ios.Reword("The running node (PID %d) has joined the cluster of %s\n"), here.PID, peer)
+	fmt.Fprintln(ios.Stdout, ios.Text("cli.join_done", "pid", here.PID, "peer", peer))
 	return true, nil
 }
 

@@ -200,11 +200,11 @@ func printPlan(ctx context.Context, ios *term.IO, i *installation, f *installFla
 	var b strings.Builder
 	step := func(words ...string) { b.WriteString("# " + strings.Join(words, " ") + "\n") }
 	if m := i.move; m != nil {
-		step(ios.Reword("drain and stop the node on"), m.From)
+		step(ios.Text("cli.install_step_stop"), "on", m.From)
 		if m.From != m.To {
 			step("move its data to", m.To)
 		}
-		step("give the data to", i.Account+ios.Reword(", and resume the node once it has started"))
+		step(ios.Text("cli.install_step_give", "account", i.Account))
 		i.dir = m.To
 	}
 	if i.copyOf != "" {

@@ -23,7 +23,7 @@ func (h *host) linger(ctx context.Context) {
 		return
 	}
 	if err := h.enableLingering(ctx, name); err == nil {
-		fmt.Fprintf(h.ios.Stdout, h.ios.Reword("Enabled lingering: the node and its experiments keep running after %s logs out\n"), name)
+		fmt.Fprintln(h.ios.Stdout, h.ios.Text("cli.install_linger_user", "account", name))
 		return
 	}
 	fmt.Fprintf(h.ios.Stderr, "warning: when %s logs out, cvlab stops and ALL of its runs are killed\n"+
@@ -41,7 +41,7 @@ func (h *host) delegate(ctx context.Context, account string) {
 			"         To fix this, run: sudo loginctl enable-linger %s\n", err, account)
 		return
 	}
-	fmt.Fprintf(h.ios.Stdout, h.ios.Reword("Enabled lingering for %s, so that systemd divides CPU and memory among its experiments\n"), account)
+	fmt.Fprintln(h.ios.Stdout, h.ios.Text("cli.install_linger_account", "account", account))
 }
 
 // enableLingering records and enables lingering for an account that lacks it. args name the account

@@ -58,9 +58,9 @@ func report(ctx context.Context, ios *term.IO, i *installation, f *installFlags,
 		say("Moved the data from %s", m.From)
 	}
 	if converted && m.WasDraining {
-		say(ios.Reword("The node was drained before, and stays drained. To use it again: cvlab node resume %s"), status.Answered.Name)
+		say("%s", ios.Text("cli.install_stays_drained", "node", status.Answered.Name))
 	}
-	say(ios.Reword("Installed %s. The node is running and starts automatically at boot"), i.Path)
+	say("%s", ios.Text("cli.install_done", "unit", i.Path))
 	i.host.apply(ctx, i.hostSteps(ctx, f))
 	if i.User {
 		i.host.linger(ctx)
@@ -75,7 +75,7 @@ func report(ctx context.Context, ios *term.IO, i *installation, f *installFlags,
 		say("%s%s", strings.ToUpper(sentence[:1]), sentence[1:])
 	}
 	if err != nil {
-		say("%s", ios.Reword("The cluster has no leader yet. Check it with cvlab cluster, and then get a sign-in link with cvlab open"))
+		say("%s", ios.Text("cli.install_no_leader"))
 	} else {
 		ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 		defer cancel()
@@ -131,7 +131,7 @@ func nextSteps(ctx context.Context, ios *term.IO, i *installation, c *client.Cli
 			daemon.JoinUses, i.joinLine(t, status.Nodes[0].Mesh))
 	}
 	if did == founded {
-		b.WriteString("\nAdd a user: " + sudo + ios.Reword("cvlab token create --user NAME\n"))
+		b.WriteString("\n" + ios.Text("cli.install_add_user", "sudo", sudo) + "\n")
 	}
 	return nil
 }

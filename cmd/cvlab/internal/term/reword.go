@@ -26,15 +26,6 @@ var currentWords = sync.OnceValue(func() *strings.Replacer {
 	)
 })
 
-// Wording returns the English to print: the catalog's on a terminal, and the released one in piped
-// output and JSON.
-func (ios *IO) Wording() message.Language {
-	if ios.JSON || !IsTerminal(ios.Stdout) {
-		return message.Stable
-	}
-	return message.English
-}
-
 // Reword adapts text for standard output. Scripts rely on the words of piped output and JSON, so
 // only a terminal gets "run" for "experiment" and "machine" for "node". Pass a format or a label,
 // never a name that a user chose.

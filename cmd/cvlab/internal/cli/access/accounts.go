@@ -61,7 +61,7 @@ change applies to runs that start afterward.
 			if now.Rule == fsm.AccountOfPerson {
 				text += fmt.Sprintf("\nUsers without a Unix account get user IDs %d-%d", now.FirstID, now.LastID)
 				if now.AllowSetuid {
-					text += env.Reword("\nExperiments may gain privileges through setuid programs")
+					text += "\n" + env.Text("cli.accounts_setuid")
 				}
 			}
 			if s, err := c.Cluster(cmd.Context()); err == nil {

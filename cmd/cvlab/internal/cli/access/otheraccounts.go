@@ -2,7 +2,6 @@ package access
 
 import (
 	"context"
-	"strings"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm"
@@ -27,5 +26,5 @@ func otherAccounts(ios *term.IO, list []api.Device, status api.ClusterStatus) st
 	if len(shared) == 0 || status.Accounts.Rule != fsm.AccountOfPerson {
 		return ""
 	}
-	return ios.Reword("All experiments still run ") + strings.Join(shared, ", ") + ". To convert a machine, run there: sudo $(command -v cvlab) install --account root"
+	return ios.Text("cli.accounts_shared", "accounts", shared)
 }

@@ -44,11 +44,12 @@ For administrators, ACCOUNT and USER ID show the account of each user's runs on 
 }
 
 func printUsers(ios *term.IO, answer api.UsersAnswer) error {
-	header := []string{"NAME", "ROLE", "EXPERIMENTS", "ACCOUNT", "USER ID", "IDENTITY"}
+	runs := ios.Text("cli.column_runs")
+	header := []string{"NAME", "ROLE", runs, "ACCOUNT", "USER ID", "IDENTITY"}
 	if term.IsTerminal(ios.Stdout) { // scripts expect the identity last
 		header = append(header, "ACCESS")
 	}
-	t := term.NewTable(ios.Stdout, header...).Reword().Optional("IDENTITY", "EXPERIMENTS", "USER ID")
+	t := term.NewTable(ios.Stdout, header...).Optional("IDENTITY", runs, "USER ID")
 	machine := ""
 	for _, u := range answer.Users {
 		role, identity := string(cmp.Or(u.Role, u.AssignedRole)), u.SignsInAs

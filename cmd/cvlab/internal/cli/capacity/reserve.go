@@ -81,9 +81,9 @@ func printReserved(ios *term.IO, r api.Reserved) error {
 
 func printReservations(ios *term.IO, found api.ReservationsAnswer) error {
 	if len(found.Reservations) == 0 {
-		return ios.DoneLines(found, ios.Reword("No reservations. Create one with: cvlab gpu reserve NODE --from 14:00 --to 18:00"))
+		return ios.DoneLines(found, ios.Text("cli.no_reservations"))
 	}
-	t, now := term.NewTable(ios.Stdout, "ID", "NODES", "FOR", "FROM", "TO", "BY", "PREEMPTS", "MAY OVERLAP", "NOTE").Reword(), time.Now()
+	t, now := term.NewTable(ios.Stdout, "ID", ios.Text("cli.column_machines"), "FOR", "FROM", "TO", "BY", "PREEMPTS", "MAY OVERLAP", "NOTE"), time.Now()
 	t.Optional("BY", "NOTE", "MAY OVERLAP", "PREEMPTS")
 	for _, r := range found.Reservations {
 		t.Row(term.ID(r.ID), strings.Join(r.Nodes, ", "), cmp.Or(r.For, "maintenance"), api.ClockText(r.From, now), api.ClockText(r.To, now), r.By,

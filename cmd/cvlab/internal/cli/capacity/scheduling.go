@@ -75,9 +75,9 @@ func printScheduling(ios *term.IO, s api.Scheduling) error {
 		fsm.OrderShortest:  "favors short runs and long waits",
 		fsm.OrderSubmitted: "first come, first served",
 	}[fsm.QueueOrder(s.Order)]
-	packing := ios.Reword("off: experiments never share a GPU")
+	packing := ios.Text("cli.packing_off")
 	if s.Packing {
-		packing = ios.Reword("on: small experiments may share a GPU")
+		packing = ios.Text("cli.packing_on")
 	}
 	slicing := "off: runs are never paused"
 	if s.TimeSlicing {
@@ -97,9 +97,9 @@ func printScheduling(ios *term.IO, s api.Scheduling) error {
 	}
 	switch {
 	case !s.Available:
-		text += ios.Reword("\nThese settings can be changed after all machines are upgraded. Check progress: cvlab cluster")
+		text += "\n" + ios.Text("cli.scheduling_needs_upgrade")
 	case !s.TimeSlicingAvailable:
-		text += ios.Reword("\nTime-slicing can be enabled after all machines are upgraded. Check progress: cvlab cluster")
+		text += "\n" + ios.Text("cli.slicing_needs_upgrade")
 	}
 	return ios.DoneLines(s, text)
 }

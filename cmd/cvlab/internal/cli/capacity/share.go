@@ -24,7 +24,7 @@ func shareCommand(env *cli.Env) *cobra.Command {
 
 func printShares(ios *term.IO, x api.Shares) error {
 	if len(x.People) == 0 {
-		return ios.DoneLines(x, ios.Reword("No recent GPU usage and no queued experiments"))
+		return ios.DoneLines(x, ios.Text("cli.no_shares"))
 	}
 	t := term.NewTable(ios.Stdout, "USER/PROJECT", "GPU HOURS", "SHARE", "GPUS IN USE", "QUEUED")
 	rows := func(prefix string, list []api.Share) {

@@ -37,7 +37,7 @@ Learn more: cvlab help scheduling`,
 
 func printTimeline(ios *term.IO, x api.Timeline) error {
 	if len(x.GPUs) == 0 {
-		return ios.DoneLines(x, ios.Reword("No machine has a GPU. List machines with: cvlab node list"))
+		return ios.DoneLines(x, ios.Text("cli.no_gpus"))
 	}
 	t, now := term.NewTable(ios.Stdout, "GPU", "NOW", "NEXT", "LATER"), x.Now.Local()
 	t.Optional("LATER").Truncated("LATER")

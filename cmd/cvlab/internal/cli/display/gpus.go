@@ -130,6 +130,11 @@ func MarkOffline(ctx context.Context, ios *term.IO, c *client.Client, gpus []api
 
 // Kept describes for whom a GPU is reserved.
 func Kept(ios *term.IO, k *api.Kept, now time.Time) string {
-	const prefix = "reserved for experiment "
-	return strings.Replace(k.Text(now), prefix, ios.Reword(prefix), 1)
+	switch {
+	case k.Reservation != 0:
+		return k.Text(now)
+	case k.Until != nil && k.Until.After(now):
+		return ios.Text("cli.reserved_until", "experiment", k.Experiment, "user", k.User, "time", api.ClockText(*k.Until, now))
+	}
+	return ios.Text("cli.reserved_until_start", "experiment", k.Experiment, "user", k.User)
 }

@@ -42,7 +42,7 @@ secrets.`,
 				count += n
 			}
 			if err := env.Done(map[string]any{"file": args[0], "cluster": name, "experiments": count, "index": v.Index(), "time": v.Time()},
-				"Wrote and verified %s (%s, cluster %s)", args[0], term.Count(count, env.Reword("experiment")), name); err != nil {
+				"Wrote and verified %s (%s, cluster %s)", args[0], env.Text("cli.run_count", "count", count), name); err != nil {
 				return err
 			}
 			env.Hint("If all machines are lost, restore it on a new one: cvlab admin restore %s", term.Plain(filepath.Base(args[0])))

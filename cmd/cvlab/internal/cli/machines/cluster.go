@@ -221,13 +221,13 @@ func printAlerts(ios *term.IO, list []api.Device) {
 		for _, f := range d.Frozen {
 			at, lease := f.Since.Local().Format(time.TimeOnly), term.Duration(time.Duration(f.Lease*float64(time.Second)))
 			if f.Presumed {
-				lines = append(lines, fmt.Sprintf(ios.Reword("%s is unreachable; if experiment %d is still there, it has been frozen since %s"), d.Name, f.Experiment, at))
+				lines = append(lines, ios.Text("cli.frozen_presumed", "node", d.Name, "experiment", f.Experiment, "time", at))
 				continue
 			}
-			lines = append(lines, fmt.Sprintf(ios.Reword("Experiment %d on %s has been frozen since %s: no contact with the cluster for %s. It resumes when the node reconnects"), f.Experiment, d.Name, at, lease))
+			lines = append(lines, ios.Text("cli.frozen", "experiment", f.Experiment, "node", d.Name, "time", at, "lease", lease))
 		}
 		for _, s := range d.Strays {
-			lines = append(lines, fmt.Sprintf(ios.Reword("Frozen %s on %s: %s. Kill it with: cvlab node kill-orphan %s %s"), orphan(ios, s), d.Name, s.Reason, d.Name, s.Token))
+			lines = append(lines, ios.Text("cli.frozen_orphan", "orphan", orphan(ios, s), "node", d.Name, "reason", s.Reason, "token", s.Token.String()))
 		}
 		for _, w := range d.Warnings {
 			lines = append(lines, d.Name+": "+w)
@@ -311,7 +311,7 @@ func printCluster(ios *term.IO, found clusterReport) error {
 	s, out := found.ClusterStatus, ios.Stdout
 	printClusterFields(ios, s)
 	fmt.Fprintln(out)
-	t := term.NewTable(out, "NODE", "ID", "ROLE", "STATE", "GPUS", "VERSION", "ADDRESS").Reword().Optional("ID", "ADDRESS")
+	t := term.NewTable(out, ios.Text("cli.column_machine"), "ID", "ROLE", "STATE", "GPUS", "VERSION", "ADDRESS").Optional("ID", "ADDRESS")
 	for _, n := range slices.SortedFunc(slices.Values(s.Nodes), byName) {
 		state := n.State + diskWords(n.Disk) + memberFaults(n)
 		gpus := fmt.Sprint(n.GPUs)

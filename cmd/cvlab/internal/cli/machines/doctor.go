@@ -62,12 +62,12 @@ Exits with 1 if a check fails (✗), but not for a warning (!) or a skipped chec
 			}
 			switch {
 			case len(args) == 1:
-				found = append(found, reachPeer(cmd.Context(), args[0])...)
+				found = append(found, reachPeer(cmd.Context(), env.IO, args[0])...)
 			case err == nil || env.HasServer(s):
 				found = append(found, examineCluster(cmd.Context(), env)...)
 			}
 			if owner != "" {
-				found = append(found, local.Finding{Check: "ports", OK: true, Detail: "in use by this machine's node, which runs as " + owner,
+				found = append(found, local.Finding{Check: "ports", OK: true, Detail: env.Text("cli.doctor_ports_in_use", "account", owner),
 					Fix: "To check its disk too, run cvlab doctor as that account"})
 			} else if here.PID == 0 && local.Supported {
 				found = append(found, freePorts(s)...)
@@ -90,7 +90,7 @@ func printFindings(ios *term.IO, found []local.Finding) error {
 		}
 	} else {
 		for _, f := range found {
-			printFinding(ios.Stdout, f)
+			printFinding(ios, f)
 		}
 	}
 	if bad > 0 {
@@ -99,17 +99,14 @@ func printFindings(ios *term.IO, found []local.Finding) error {
 	return nil
 }
 
-// findingWords is like term.IO.Reword. It has whole phrases, because findings contain names.
-var findingWords = strings.NewReplacer(
-	"test job", "test run", "this machine's node", "the cvlab service", "Start the node", "Start cvlab",
-	"the node's cvlab", "its cvlab", "the node's options", "cvlab's options", "its node is", "cvlab is",
-	"multi-node experiments (--nodes)", "multi-machine runs", "fail: cvlab cluster", "fail: cvlab machine list",
-)
+// checkTestRun is the Check of the findings about test runs.
+const checkTestRun = "test job"
 
-func printFinding(w io.Writer, f local.Finding) {
-	if term.IsTerminal(w) {
-		f.Check, f.Detail, f.Fix = findingWords.Replace(f.Check), findingWords.Replace(f.Detail), findingWords.Replace(f.Fix)
+func printFinding(ios *term.IO, f local.Finding) {
+	if f.Check == checkTestRun {
+		f.Check = ios.Text("cli.doctor_test_run")
 	}
+	w := ios.Stdout
 	mark := term.Paint(w, term.Green, "✓")
 	switch {
 	case !f.OK:
@@ -166,7 +163,7 @@ func freePorts(s config.Settings) []local.Finding {
 }
 
 // reachPeer tries what joining needs. The ports beside the one of the mesh are known only where they are the usual ones.
-func reachPeer(ctx context.Context, peer string) []local.Finding {
+func reachPeer(ctx context.Context, ios *term.IO, peer string) []local.Finding {
 	addr, err := api.PeerAddress(peer)
 	if err != nil {
 		return []local.Finding{{Check: "peer", Detail: err.Error()}}
@@ -185,7 +182,7 @@ func reachPeer(ctx context.Context, peer string) []local.Finding {
 		}
 		if err != nil {
 			f.OK, f.Detail = false, fmt.Sprintf("port %s/tcp is unreachable: %v", port, err)
-			f.Fix = remedy(err, host, port, "tcp")
+			f.Fix = remedy(ios, err, host, port, "tcp")
 		}
 		found = append(found, f)
 	}
@@ -193,13 +190,13 @@ func reachPeer(ctx context.Context, peer string) []local.Finding {
 }
 
 // remedy says what to do about a port that does not answer: a machine that refuses has no node, one that is silent a firewall.
-func remedy(err error, host, port, proto string) string {
+func remedy(ios *term.IO, err error, host, port, proto string) string {
 	var lookup *net.DNSError
 	switch {
 	case errors.As(err, &lookup):
 		return "Check the host name, or use the IP address"
 	case strings.Contains(err.Error(), "refused"):
-		return "Start the node on that machine: cvlab up"
+		return ios.Text("cli.doctor_start")
 	case strings.Contains(err.Error(), "network is unreachable"):
 		return "No route to the host. Check with: ip route get " + strings.Trim(host, "[]")
 	}
@@ -225,8 +222,8 @@ func examineCluster(ctx context.Context, env *cli.Env) []local.Finding {
 		asked.Detail, asked.Fix = err.Error(), strings.TrimSpace(cli.Advice(err))
 		return []local.Finding{asked}
 	}
-	checked := checkMachines(ctx, c)
-	found := []local.Finding{judgeCluster(s, checked)}
+	checked := checkMachines(ctx, env.IO, c)
+	found := []local.Finding{judgeCluster(env.IO, s, checked)}
 	if devices, err := c.Devices(ctx); err == nil { // else the members below say what is wrong
 		found = append(found, faulty(devices, checked)...)
 	}
@@ -234,7 +231,7 @@ func examineCluster(ctx context.Context, env *cli.Env) []local.Finding {
 	named := slices.ContainsFunc(s.Nodes, func(n api.ClusterNode) bool { return n.ClockAhead != 0 })
 	for _, n := range s.Nodes {
 		o.URL, o.Fingerprint = "https://"+n.HTTP, n.ID
-		found = append(found, examineMember(ctx, o, n, !named)...)
+		found = append(found, examineMember(ctx, env.IO, o, n, !named)...)
 	}
 	if env.Wording() == message.English { // pipes and JSON keep the released findings
 		found = mergeOffline(found, s.Nodes)
@@ -264,17 +261,17 @@ func mergeOffline(found []local.Finding, nodes []api.ClusterNode) []local.Findin
 }
 
 // checkMachines has the cluster run a test job on each machine.
-func checkMachines(ctx context.Context, c *client.Client) []local.Finding {
+func checkMachines(ctx context.Context, ios *term.IO, c *client.Client) []local.Finding {
 	result, err := c.Check(ctx)
 	if err == nil {
 		return result.Findings
 	}
-	f := local.Finding{Check: "test job", Detail: err.Error(), Fix: strings.TrimSpace(cli.Advice(err))}
+	f := local.Finding{Check: checkTestRun, Detail: err.Error(), Fix: strings.TrimSpace(cli.Advice(err))}
 	if rejected, ok := errors.AsType[*api.Error](err); ok {
 		switch rejected.Status {
 		case http.StatusNotFound, http.StatusMethodNotAllowed:
 			f.OK, f.Skipped = true, true
-			f.Detail, f.Fix = "not checked, because the node's cvlab is too old", message.New("doctor.upgrade").String()
+			f.Detail, f.Fix = ios.Text("cli.doctor_too_old"), message.New("doctor.upgrade").String()
 		case http.StatusForbidden:
 			f.OK, f.Skipped, f.Detail = true, true, "not checked: "+rejected.Detail
 		}
@@ -300,12 +297,12 @@ func faulty(devices []api.Device, checked []local.Finding) []local.Finding {
 	return found
 }
 
-func judgeCluster(s api.ClusterStatus, checked []local.Finding) local.Finding {
+func judgeCluster(ios *term.IO, s api.ClusterStatus, checked []local.Finding) local.Finding {
 	s.Advice = slices.DeleteFunc(slices.Clone(s.Advice), func(advice string) bool { return reported(checked, advice) })
 	f := local.Finding{Check: "cluster", OK: s.Health == api.Healthy && len(s.Problems) == 0, Detail: fmt.Sprintf("%s, %s, %s", s.Name, term.Count(len(s.Nodes), "machine"), s.Health)}
 	if !f.OK {
 		f.Detail = strings.Join(append([]string{cmp.Or(s.Trouble, f.Detail)}, s.Problems...), "; ")
-		f.Fix = "See which machines are offline and how many more may fail: cvlab cluster"
+		f.Fix = ios.Text("cli.doctor_see_offline")
 	}
 	if len(s.Advice) > 0 { // all well: what would stop it; else: what leads out
 		f.Fix = strings.Join(s.Advice, "; ")
@@ -322,7 +319,7 @@ func judgeCluster(s api.ClusterStatus, checked []local.Finding) local.Finding {
 
 // examineMember asks one member how it reaches the others, what its clock says if that is to be compared with this machine's, and for an
 // answer of many full packets.
-func examineMember(ctx context.Context, o client.Options, n api.ClusterNode, compare bool) []local.Finding {
+func examineMember(ctx context.Context, ios *term.IO, o client.Options, n api.ClusterNode, compare bool) []local.Finding {
 	f := local.Finding{Check: n.Name}
 	o.Fallback = nil // another machine's response says nothing about this one
 	c, err := client.New(o)
@@ -342,13 +339,13 @@ func examineMember(ctx context.Context, o client.Options, n api.ClusterNode, com
 	}
 	if err != nil {
 		_, port, _ := net.SplitHostPort(n.HTTP)
-		f.Detail, f.Fix = err.Error(), remedy(err, n.Name, port, "tcp")
+		f.Detail, f.Fix = err.Error(), remedy(ios, err, n.Name, port, "tcp")
 		return []local.Finding{f}
 	}
 	var found []local.Finding
 	for _, to := range r.To {
-		found = append(found, unreached(n.Name, to)...)
-		found = append(found, unreachedRanks(n, to)...)
+		found = append(found, unreached(ios, n.Name, to)...)
+		found = append(found, unreachedRanks(ios, n, to)...)
 	}
 	// It was asked between the two moments; what it did meanwhile took up to seconds, so only the overlap counts.
 	skew := max(time.Until(r.Now), began.Sub(r.Now), 0)
@@ -377,21 +374,21 @@ func isUnauthorized(err error) bool {
 	return ok && rejected.Status == http.StatusUnauthorized
 }
 
-func unreached(from string, to api.ReachTo) []local.Finding {
+func unreached(ios *term.IO, from string, to api.ReachTo) []local.Finding {
 	if refused := "refused"; strings.Contains(to.Mesh, refused) && strings.Contains(to.Gossip, refused) {
-		return []local.Finding{{Check: from, Detail: to.Name + " is reachable, but its node is not running", Fix: "Start the node on that machine: cvlab up"}}
+		return []local.Finding{{Check: from, Detail: ios.Text("cli.doctor_not_running", "node", to.Name), Fix: ios.Text("cli.doctor_start")}}
 	}
 	if to.From != "" {
 		host, _, _ := net.SplitHostPort(to.MeshPort)
 		return []local.Finding{{Check: from, Detail: fmt.Sprintf("%s has moved to %s, but the cluster still knows it as %s", to.Name, to.From, host),
-			Fix: fmt.Sprintf("On %s: remove the old address from the node's options (--advertise, --mesh, --gossip), then restart it", to.Name)}}
+			Fix: ios.Text("cli.doctor_old_address", "node", to.Name)}}
 	}
 	var found []local.Finding
 	for _, x := range []struct{ why, addr, proto string }{{to.Mesh, to.MeshPort, "tcp"}, {to.Gossip, to.GossipPort, "tcp"}, {to.UDP, to.GossipPort, "udp"}} {
 		if x.why != "" {
 			_, port, _ := net.SplitHostPort(x.addr)
 			found = append(found, local.Finding{Check: from, Detail: fmt.Sprintf("cannot reach %s at %s/%s: %s", to.Name, x.addr, x.proto, x.why),
-				Fix: remedy(errors.New(x.why), to.Name, port, x.proto)})
+				Fix: remedy(ios, errors.New(x.why), to.Name, port, x.proto)})
 		}
 	}
 	return found
@@ -411,7 +408,7 @@ func large(ctx context.Context, c *client.Client) error {
 }
 
 // unreachedRanks says that experiments on both machines at once would wait for each other in vain.
-func unreachedRanks(from api.ClusterNode, to api.ReachTo) []local.Finding {
+func unreachedRanks(ios *term.IO, from api.ClusterNode, to api.ReachTo) []local.Finding {
 	if to.Ranks == "" {
 		return nil
 	}
@@ -420,7 +417,7 @@ func unreachedRanks(from api.ClusterNode, to api.ReachTo) []local.Finding {
 	_, err := exec.LookPath("firewall-cmd")
 	return []local.Finding{{
 		Check:  from.Name,
-		Detail: fmt.Sprintf("cannot reach %s at %s/tcp: multi-node experiments (--nodes) cannot span both machines", to.Name, to.RankPorts),
+		Detail: fmt.Sprintf("cannot reach %s at %s/tcp: %s", to.Name, to.RankPorts, ios.Text("cli.doctor_cannot_span")),
 		Fix:    fmt.Sprintf("On %s: %s", to.Name, openRanks(err == nil, to.RankPorts, sharedNetwork(here, there))),
 	}}
 }

@@ -50,12 +50,12 @@ continues.`,
 			if err != nil {
 				return err
 			}
-			still := env.Reword("No experiments are running on it")
+			still := env.Text("cli.drain_idle")
 			if len(d.Running) > 0 {
 				still = "Still running: " + display.Ranges(d.Running) + " (use --now to checkpoint and stop)"
 			}
 			return env.Done(map[string]any{"node": args[0], "draining": true, "running": d.Running},
-				env.Reword("Draining %s. %s. Undo with: cvlab node resume %s"), d.Name, still, args[0])
+				"%s", env.Text("cli.drain_started", "node", d.Name, "runs", still, "argument", args[0]))
 		}),
 	}
 	c.Flags().BoolVar(&now, "now", false, "checkpoint active runs, move them elsewhere, and wait until they have stopped")
@@ -183,7 +183,7 @@ func awaited(d api.Device, now bool) string {
 }
 
 func orphan(ios *term.IO, s api.Stray) string {
-	return fmt.Sprintf(ios.Reword("orphan attempt %s of experiment %d"), s.Token, s.Experiment)
+	return ios.Text("cli.orphan", "token", s.Token.String(), "experiment", s.Experiment)
 }
 
 func killOrphanCommand(env *cli.Env) *cobra.Command {

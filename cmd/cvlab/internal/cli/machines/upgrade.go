@@ -71,7 +71,7 @@ func upgrade(ctx context.Context, env *cli.Env, path string, dryRun bool) error 
 	if err != nil {
 		return err
 	}
-	plan := planUpgrade(ctx, c, status, program)
+	plan := planUpgrade(ctx, env.IO, c, status, program)
 	warnOfPackages(env.IO, plan)
 	if dryRun {
 		if env.JSON {
@@ -255,12 +255,12 @@ const (
 
 // planUpgrade queries each machine's binary. Machines to upgrade come first in the plan, with the
 // leader last among them.
-func planUpgrade(ctx context.Context, c *client.Client, status api.ClusterStatus, program api.Program) []machineUpgrade {
+func planUpgrade(ctx context.Context, ios *term.IO, c *client.Client, status api.ClusterStatus, program api.Program) []machineUpgrade {
 	var plan []machineUpgrade
 	for _, n := range status.Nodes {
 		x := machineUpgrade{node: n}
 		if n.State != "alive" {
-			x.do, x.why = stepAway, "unreachable; rerun the upgrade when it is back online"
+			x.do, x.why = stepAway, ios.Text("cli.upgrade_offline")
 			plan = append(plan, x)
 			continue
 		}
@@ -310,7 +310,7 @@ func replaced(plan []machineUpgrade) (list []machineUpgrade) {
 // printPlan lists the steps in order, followed by the machines that are skipped.
 func printPlan(ios *term.IO, program api.Program, plan []machineUpgrade) error {
 	fmt.Fprintf(ios.Stdout, "cvlab %s for %s\n\n", term.Plain(program.Version), program.Platform)
-	t := term.NewTable(ios.Stdout, "STEP", "NODE", "FROM", "ACTION").Reword()
+	t := term.NewTable(ios.Stdout, "STEP", ios.Text("cli.column_machine"), "FROM", "ACTION")
 	for i, x := range plan {
 		step, what := "-", x.why
 		switch {
@@ -318,8 +318,6 @@ func printPlan(ios *term.IO, program api.Program, plan []machineUpgrade) error {
 			step, what = fmt.Sprint(i+1), "replace and restart (last, because it is the leader)"
 		case x.do == stepReplace:
 			step, what = fmt.Sprint(i+1), "replace and restart"
-		case x.do == stepAway:
-			what = ios.Reword(x.why)
 		case x.do == stepHas:
 			what = "already up to date"
 		case x.do == stepHand:
@@ -338,10 +336,10 @@ func printByHand(ios *term.IO, plan []machineUpgrade) {
 		}
 		fmt.Fprintf(ios.Stdout, "\nUpgrade %s manually (%s):\n", term.Plain(x.node.Name), term.Plain(x.why))
 		if x.of.PreparedFile == "" {
-			fmt.Fprintln(ios.Stdout, ios.Reword("  Replace its cvlab binary with this one, then restart the node: systemctl restart cvlab"))
+			fmt.Fprintf(ios.Stdout, "  %s\n", ios.Text("cli.upgrade_replace"))
 			continue
 		}
-		fmt.Fprintf(ios.Stdout, ios.Reword("  %s\n  Then restart the node with the same options. Experiments keep running.\n"),
-			term.Plain(term.ShellLine([]string{"install", "-m", "755", x.of.PreparedFile, x.of.File})))
+		fmt.Fprintf(ios.Stdout, "  %s\n", term.Plain(term.ShellLine([]string{"install", "-m", "755", x.of.PreparedFile, x.of.File})))
+		fmt.Fprintf(ios.Stdout, "  %s\n", ios.Text("cli.upgrade_restart"))
 	}
 }

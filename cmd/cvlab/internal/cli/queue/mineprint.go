@@ -77,8 +77,8 @@ func (x overviewCells) best(e api.Experiment) string {
 		if s.Best == nil || s.Ranking == nil {
 			return ""
 		}
-		return fmt.Sprintf(x.ios.Reword("best %s %s (experiment %s)"), s.Ranking.Metric, display.Number(api.Number(s.Best.Value)), display.BestRun(s.Best.ID, s.Best.Failed)) +
-			display.Fallback(s.Ranking)
+		return x.ios.Text("cli.sweep_best", "metric", s.Ranking.Metric, "value", display.Number(api.Number(s.Best.Value)),
+			"experiment", display.BestRun(s.Best.ID, s.Best.Failed)) + display.Fallback(s.Ranking)
 	}
 	return display.Result(e.Result)
 }
@@ -152,7 +152,8 @@ func runningCounts(ios *term.IO, line []api.Experiment) string {
 	if reachable == len(line) {
 		return fmt.Sprintf("%d running", reachable)
 	}
-	return strings.TrimSuffix(fmt.Sprintf(ios.Reword("%d unreachable, %d running"), len(line)-reachable, reachable), ", 0 running")
+	offline := ios.Text("cli.offline_count", "count", len(line)-reachable)
+	return strings.TrimSuffix(fmt.Sprintf("%s, %d running", offline, reachable), ", 0 running")
 }
 
 func (x overviewCells) waitingCells(line []api.Experiment, now time.Time) []string {
@@ -199,7 +200,7 @@ func printGPUUsers(ios *term.IO, x overview, now time.Time) error {
 	term.PrintText(ios.Stdout, "", strings.TrimSuffix(fmt.Sprintf("%d of %s free: %s", len(free), term.Count(len(x.GPUs), "GPU"), strings.Join(free, " ")), ": "))
 	display.PrintAvailability(ios, x.Availability, now)
 	if len(held) > 0 {
-		t := term.NewTable(ios.Stdout, "USED BY", "GPUS", "UNTIL", "DEVICES").Reword()
+		t := term.NewTable(ios.Stdout, "USED BY", "GPUS", "UNTIL", ios.Text("cli.column_where"))
 		for _, who := range slices.Sorted(maps.Keys(held)) {
 			h, until := held[who], "-"
 			if len(h.ends) > 0 {

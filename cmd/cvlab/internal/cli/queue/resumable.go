@@ -117,7 +117,7 @@ func printResumeRecords(ios *term.IO, found api.ResumeRecords) error {
 	if len(found.Records) == 0 {
 		return ios.Done(found, "No program has been seen to resume or start over. Declare a run resumable with: cvlab resumable ID yes")
 	}
-	t, now := term.NewTable(ios.Stdout, "USER", "PROGRAM", "OBSERVED", "EXPERIMENT", "WHEN").Reword(), time.Now()
+	t, now := term.NewTable(ios.Stdout, "USER", "PROGRAM", "OBSERVED", ios.Text("cli.column_run"), "WHEN"), time.Now()
 	for _, r := range found.Records {
 		verdict := "resumed"
 		if r.Verdict == api.StartedOver {

@@ -79,12 +79,13 @@ func findCheckpoints(ctx context.Context, c *client.Client, id uint64) (found ch
 
 func printCheckpoints(ios *term.IO, id uint64, found checkpoints) error {
 	if len(found.Checkpoints)+len(found.Unpublished) == 0 {
-		fmt.Fprintf(ios.Stdout, ios.Reword("Experiment %d has no checkpoints\n"), id)
+		fmt.Fprintln(ios.Stdout, ios.Text("cli.no_checkpoints", "experiment", id))
 		ios.Hint("Learn how to publish checkpoints: cvlab ckpt --help")
 		return nil
 	}
-	t := term.NewTable(ios.Stdout, "ATTEMPT", "SEQ", "NODE", "PATH", "FILES", "SIZE", "PUBLISHED", "DIGEST").Reword()
-	t.Optional("DIGEST", "FILES", "NODE")
+	machine := ios.Text("cli.column_machine")
+	t := term.NewTable(ios.Stdout, "ATTEMPT", "SEQ", machine, "PATH", "FILES", "SIZE", "PUBLISHED", "DIGEST")
+	t.Optional("DIGEST", "FILES", machine)
 	for _, k := range found.Checkpoints {
 		t.Row(fmt.Sprint(k.Attempt), fmt.Sprint(k.Seq), k.Node, k.Path, fmt.Sprint(k.Files), term.Size(k.Size),
 			k.At.Local().Format(time.DateTime), k.Digest[:min(12, len(k.Digest))])

@@ -91,9 +91,9 @@ func importWords(ios *term.IO, x api.Imported) string {
 	what := fmt.Sprintf("%s (project %s, %s, %d files, %s)", x.Run, x.Project, x.Outcome, x.Files, term.Size(x.Bytes))
 	switch x.State {
 	case api.ImportNew:
-		return strings.TrimSuffix(fmt.Sprintf(ios.Reword("%s imported as experiment %d; %s"), what, x.Experiment, x.Warning), "; ")
+		return strings.TrimSuffix(ios.Text("cli.imported", "source", what, "experiment", x.Experiment)+"; "+x.Warning, "; ")
 	case api.ImportKnown:
-		return fmt.Sprintf(ios.Reword("%s already imported as experiment %d"), x.Run, x.Experiment)
+		return ios.Text("cli.imported_before", "source", x.Run, "experiment", x.Experiment)
 	case api.ImportLeftOut:
 		if x.Run != "" {
 			return fmt.Sprintf("skipped: %s: %s", x.Run, x.Message)

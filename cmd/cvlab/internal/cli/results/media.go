@@ -145,7 +145,7 @@ func listMediaFiles(ctx context.Context, ios *term.IO, c *client.Client, q clien
 	case ios.JSON:
 		return ios.PrintJSON(found)
 	case found.Total == 0:
-		_, err := fmt.Fprintf(ios.Stdout, ios.Reword("No matching files. List the series with: cvlab media %d\n"), q.ID)
+		_, err := fmt.Fprintln(ios.Stdout, ios.Text("cli.no_media", "experiment", q.ID))
 		return err
 	}
 	if err := t.Flush(); err != nil {

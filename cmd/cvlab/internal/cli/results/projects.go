@@ -105,7 +105,7 @@ func projectsCommand(env *cli.Env) *cobra.Command {
 
 func printProjects(ios *term.IO, found api.ProjectsAnswer) error {
 	list := found.Projects
-	t := term.NewTable(ios.Stdout, "PROJECT", "EXPERIMENTS", "RUNNING", "PENDING", "COMPLETED", "FAILED", "BEST", "DISK", "USERS", "LATEST").Reword()
+	t := term.NewTable(ios.Stdout, "PROJECT", ios.Text("cli.column_runs"), "RUNNING", "PENDING", "COMPLETED", "FAILED", "BEST", "DISK", "USERS", "LATEST")
 	t.Optional("USERS", "COMPLETED", "DISK", "LATEST", "FAILED", "PENDING").Truncated("USERS")
 	for _, x := range list {
 		t.Row(x.Name, fmt.Sprint(x.Experiments), fmt.Sprint(x.Counts[fsm.Running]), fmt.Sprint(x.Counts[fsm.Pending]),
@@ -174,13 +174,13 @@ func showProject(env *cli.Env, cmd *cobra.Command, name string, patch api.Projec
 	}
 	display.PrintWarnings(env.IO, x.Warnings)
 	if x.Experiments == 0 {
-		fmt.Fprintf(env.Stdout, env.Reword("%s: no experiments yet\n"), term.Plain(x.Name))
+		fmt.Fprintln(env.Stdout, env.Text("cli.project_empty", "project", term.Plain(x.Name)))
 		display.PrintField(env.IO, "environment", cmp.Or(x.Environment, "auto"))
 		display.PrintField(env.IO, "on-resume", cmp.Or(x.OnResume, "auto"))
 		printRules(env.IO, x)
 		return nil
 	}
-	fmt.Fprintf(env.Stdout, env.Reword("%s: %d experiments by %s\n"), term.Plain(x.Name), x.Experiments, term.Plain(strings.Join(x.Users, ", ")))
+	fmt.Fprintln(env.Stdout, env.Text("cli.project_summary", "project", term.Plain(x.Name), "count", x.Experiments, "users", term.Plain(strings.Join(x.Users, ", "))))
 	display.PrintCounts(env.IO, x.Counts, 0)
 	for _, line := range []struct{ name, text string }{
 		{"best", best(x)}, {"metrics", strings.Join(x.Metrics, ", ")}, {"tags", strings.Join(x.Tags, ", ")}, {"notes", x.Notes},
@@ -265,7 +265,7 @@ func filesOfProject(x api.Project) string {
 }
 
 func printReindexed(ios *term.IO, found api.ReindexAnswer) error {
-	t := term.NewTable(ios.Stdout, "NODE", "RUNS", "SERIES", "CHANGED", "MISSING FILES", "UNKNOWN RUNS", "ERROR").Reword()
+	t := term.NewTable(ios.Stdout, ios.Text("cli.column_machine"), "RUNS", "SERIES", "CHANGED", "MISSING FILES", "UNKNOWN RUNS", "ERROR")
 	var renamed []api.Rename
 	for _, n := range found.Nodes {
 		if n.Away {

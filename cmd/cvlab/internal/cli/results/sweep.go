@@ -116,7 +116,7 @@ func fourDigits(v float64) string { return strconv.FormatFloat(v, 'g', 4, 64) }
 
 func printSweep(ios *term.IO, r sweepReport) error {
 	s, a := r.Sweep, r.Analysis
-	term.PrintText(ios.Stdout, "", fmt.Sprintf("Sweep %d, %s: %s by %s in %s", s.ID, display.Shown(ios.Stdout, s.Label, s.Name), term.Count(s.Total, ios.Reword("experiment")), s.User, s.Project))
+	term.PrintText(ios.Stdout, "", fmt.Sprintf("Sweep %d, %s: %s by %s in %s", s.ID, display.Shown(ios.Stdout, s.Label, s.Name), ios.Text("cli.run_count", "count", s.Total), s.User, s.Project))
 	display.PrintCounts(ios, s.Counts, s.Paused)
 	printFailure(ios, s)
 	if s.Counts[fsm.Failed] > 0 && term.IsTerminal(ios.Stdout) {
@@ -299,6 +299,6 @@ func printNextSweep(ios *term.IO, next *api.NextSweep, open int) {
 		command = append(command, "--set", set)
 	}
 	fmt.Fprintln(ios.Stdout)
-	term.PrintText(ios.Stdout, "next: ", fmt.Sprintf("%s (%s)", text, term.Count(next.Count, ios.Reword("experiment"))))
+	term.PrintText(ios.Stdout, "next: ", fmt.Sprintf("%s (%s)", text, ios.Text("cli.run_count", "count", next.Count)))
 	fmt.Fprintf(ios.Stdout, "  %s\n", term.Plain(term.ShellLine(command)))
 }

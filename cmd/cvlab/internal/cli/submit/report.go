@@ -141,10 +141,12 @@ func (p *report) printAdded(a api.Added, key string) error {
 	switch n := len(a.Experiments); {
 	case n == 1:
 		e := a.Experiments[0]
-		fmt.Fprintf(p.ios.Stdout, p.ios.Reword("experiment %d added to the queue: %s%s\n"), e.ID, term.Plain(display.Shown(p.ios.Stdout, e.Label, e.Name)), p.inProject(e))
+		name := term.Plain(display.Shown(p.ios.Stdout, e.Label, e.Name))
+		fmt.Fprintln(p.ios.Stdout, p.ios.Text("cli.added", "experiment", e.ID, "name", name)+p.inProject(e))
 		hint = fmt.Sprintf("Follow its output: cvlab logs -f %d", a.Experiments[0].ID)
 	case n > 1:
-		fmt.Fprintf(p.ios.Stdout, p.ios.Reword("experiments %d-%d added to the queue (%d total)%s\n"), a.Experiments[0].ID, a.Experiments[n-1].ID, n, p.inProject(a.Experiments[0]))
+		added := p.ios.Text("cli.added_several", "first", a.Experiments[0].ID, "last", a.Experiments[n-1].ID, "count", n)
+		fmt.Fprintln(p.ios.Stdout, added+p.inProject(a.Experiments[0]))
 	}
 	if !p.repeated && !p.followed {
 		p.ios.Hint("%s", hint)

@@ -124,7 +124,7 @@ func RetryCurrent(ctx context.Context, env *cli.Env, c *client.Client, ids []uin
 		}
 		p.uses, all.Experiments = nil, append(all.Experiments, added.Experiments...)
 		if !env.JSON {
-			fmt.Fprintf(env.Stdout, env.Reword("experiment %d added to the queue in place of %d; it starts from the beginning\n"), added.Experiments[0].ID, id)
+			fmt.Fprintln(env.Stdout, env.Text("cli.added_in_place", "experiment", added.Experiments[0].ID, "original", id))
 		}
 	}
 	if env.JSON {

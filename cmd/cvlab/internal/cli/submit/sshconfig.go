@@ -162,7 +162,8 @@ func writeSSHConfig(env *cli.Env, f *sshConfigFlags, section, host string, hosts
 		text = "Updated " + file
 	}
 	if !f.remove {
-		text += fmt.Sprintf(env.Reword("\nQueue an interactive run, or return to it: ssh %s\nEnter a running experiment, such as 17: ssh 17%s"), host, sshconfig.Suffix)
+		text += "\nQueue an interactive run, or return to it: ssh " + host
+		text += "\n" + env.Text("cli.ssh_enter", "suffix", sshconfig.Suffix)
 	}
 	return env.DoneLines(struct {
 		File    string   `json:"file"`
