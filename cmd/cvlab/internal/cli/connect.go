@@ -80,7 +80,7 @@ func (env *Env) ClientOptions() (client.Options, error) {
 	if here, err := local.ReadRunning(t.dir); err == nil {
 		t.here = here
 	}
-	o := client.Options{Decoded: env.RewordResponse}
+	o := client.Options{Decoded: env.RenderFromCatalog}
 	if env.old != nil {
 		o.Stale = env.old.tell
 	}

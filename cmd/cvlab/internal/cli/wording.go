@@ -10,11 +10,11 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// RewordResponse changes the texts that have a code, at any depth, to env.Wording. The
-// response must be a pointer or a slice.
-func (env *Env) RewordResponse(response any) {
+// RenderFromCatalog replaces the texts that have a code, at any depth, with the catalog's in
+// env.Wording. The response must be a pointer or a slice.
+func (env *Env) RenderFromCatalog(response any) {
 	if env.Wording() == message.English {
-		reword(reflect.ValueOf(response), "", nil)
+		render(reflect.ValueOf(response), "", nil)
 	}
 }
 
@@ -27,8 +27,8 @@ func (env *Env) errorText(err error) string {
 	return strings.Replace(err.Error(), coded.Said().String(), coded.Said().In(env.Wording()), 1)
 }
 
-// reword rewords v, which has the given name in the codes of the enclosing JSON object.
-func reword(v reflect.Value, name string, codes api.Codes) {
+// render renders the texts in v, which has the given name in the codes of the enclosing JSON object.
+func render(v reflect.Value, name string, codes api.Codes) {
 	switch v.Kind() {
 	case reflect.String:
 		// Another text comes from a version whose message may have other arguments.
@@ -36,21 +36,21 @@ func reword(v reflect.Value, name string, codes api.Codes) {
 			v.SetString(m.In(message.English))
 		}
 	case reflect.Pointer:
-		reword(v.Elem(), name, codes)
+		render(v.Elem(), name, codes)
 	case reflect.Slice:
 		switch v.Type().Elem().Kind() {
 		case reflect.String, reflect.Pointer, reflect.Struct: // not the bytes of a log or a series
 			for i := range v.Len() {
-				reword(v.Index(i), name+"."+strconv.Itoa(i), codes)
+				render(v.Index(i), name+"."+strconv.Itoa(i), codes)
 			}
 		}
 	case reflect.Struct:
-		rewordFields(v, name == "", codes)
+		renderFields(v, name == "", codes)
 	}
 }
 
-// rewordFields rewords the fields of a struct. An embedded one uses the codes of the outer struct.
-func rewordFields(v reflect.Value, embedded bool, codes api.Codes) {
+// renderFields renders the fields of a struct. An embedded one uses the codes of the outer struct.
+func renderFields(v reflect.Value, embedded bool, codes api.Codes) {
 	if !embedded || codes == nil {
 		codes = nil
 		if own := v.FieldByName("Codes"); own.IsValid() {
@@ -60,7 +60,7 @@ func rewordFields(v reflect.Value, embedded bool, codes api.Codes) {
 	for i := range v.NumField() {
 		if field := v.Type().Field(i); field.IsExported() {
 			name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
-			reword(v.Field(i), name, codes)
+			render(v.Field(i), name, codes)
 		}
 	}
 }

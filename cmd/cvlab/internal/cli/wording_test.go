@@ -48,7 +48,7 @@ func TestOnlyTerminalsGetRewordedMessages(t *testing.T) {
 		"pipe":     {term.IO{Stdout: &bytes.Buffer{}}, "experiment 7 does not exist"},
 	} {
 		env := NewEnv(&test.io)
-		c, err := client.New(client.Options{URL: server.URL, HTTP: server.Client(), Decoded: env.RewordResponse})
+		c, err := client.New(client.Options{URL: server.URL, HTTP: server.Client(), Decoded: env.RenderFromCatalog})
 		if err != nil {
 			t.Fatal(err)
 		}

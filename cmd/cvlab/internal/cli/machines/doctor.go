@@ -56,7 +56,7 @@ Exits with 1 if a check fails (✗), but not for a warning (!) or a skipped chec
 				dir = "" // the caller's directory says nothing about that node
 			}
 			found := local.Examine(cmd.Context(), dir, s.Node.ExcludeGPUs)
-			env.RewordResponse(found)
+			env.RenderFromCatalog(found)
 			for i := range found {
 				found[i].Codes = nil // --json has no codes for the local checks
 			}
