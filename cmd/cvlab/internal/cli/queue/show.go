@@ -56,7 +56,7 @@ func printDetail(ios *term.IO, _ uint64, d shown) error {
 	if term.IsTerminal(out) && display.Unreachable(d.Experiment) {
 		d.ExpectedEnd = nil
 	}
-	line(ios.Reword("experiment"), fmt.Sprintf("%d  %s", d.ID, display.Shown(ios.Stdout, d.Label, d.Name)))
+	line(ios.Text("cli.label_run"), fmt.Sprintf("%d  %s", d.ID, display.Shown(ios.Stdout, d.Label, d.Name)))
 	line("status", status)
 	restart := cmp.Or(d.Restart, &api.Restart{}).Sentence
 	d.Restart = nil // it has a line of its own
@@ -220,7 +220,7 @@ func printAttempts(ios *term.IO, d shown) error {
 		said += "\n" + sentence
 		return sentence
 	}
-	t := term.NewTable(ios.Stdout, "ATTEMPT", "NODE", "GPUS", "STARTED", "DURATION", "RESULT").Reword().Optional("STARTED")
+	t := term.NewTable(ios.Stdout, "ATTEMPT", ios.Text("cli.column_machine"), "GPUS", "STARTED", "DURATION", "RESULT").Optional("STARTED")
 	for _, a := range d.Attempts {
 		from := ""
 		if r := a.Resumed; r != nil && terminal {

@@ -102,7 +102,7 @@ func printWhy(ios *term.IO, id uint64, why explanation) error {
 		say("%s", text)
 	}
 	if x.StartsBy != nil {
-		say(ios.Reword("Guaranteed to start by %s, unless a higher-priority experiment arrives or a backfilled run overruns"), api.DeadlineText(*x.StartsBy, now))
+		say("%s", ios.Text("cli.starts_by", "time", api.DeadlineText(*x.StartsBy, now)))
 	}
 	printStacks(ios, why, now)
 	switch {
