@@ -11,7 +11,7 @@ import (
 // Each line of CHECKS.md names tests that are there.
 func TestEveryCheckIsHeld(t *testing.T) {
 	var all strings.Builder
-	for _, pattern := range []string{"*_test.go", "*/*_test.go", "api/*/*_test.go", "server/*/*_test.go", "server/internal/*/*_test.go", "../cluster/*/*_test.go"} {
+	for _, pattern := range []string{"*_test.go", "*/*_test.go", "api/*/*_test.go", "server/*/*_test.go", "server/internal/*/*_test.go", "../cluster/*/*_test.go", "../cluster/runs/*/*_test.go"} {
 		files, err := filepath.Glob(pattern)
 		if err != nil || len(files) == 0 {
 			t.Fatal(pattern, len(files), err)
