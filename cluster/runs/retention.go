@@ -2,7 +2,6 @@ package runs
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/deveronica/cvlab/fsm"
 )
@@ -17,17 +16,10 @@ func successors(v fsm.View, a *fsm.Attempt) (later []*fsm.Attempt) {
 	return later
 }
 
-// intact reports whether an attempt inherited all files, apart from those of a torn save.
-func intact(r *fsm.Restored) bool {
-	code := r.Missing.Code()
-	released := code == "resume.file_reverted" || code == "resume.file_left_out" // from older binaries
-	return r.Missing.IsZero() || released || strings.HasPrefix(code, "resume.held_back")
-}
-
 // passed reports whether the files of a were handed down to an attempt that continued past it.
 func passed(a *fsm.Attempt, later []*fsm.Attempt) bool {
 	for _, next := range later {
-		if next.Restored == nil || next.Restored.Token != a.Token || !intact(next.Restored) {
+		if next.Restored == nil || next.Restored.Token != a.Token || !GapOf(next.Restored).HasAllUsable() {
 			return false
 		}
 		if next.Verdict != "" || next.IgnoredSave() {
@@ -100,7 +92,8 @@ func Superseded(v fsm.View, run Ref) (next Ref, ok bool) {
 	if e == nil || !passed(a, later) {
 		return Ref{}, false
 	}
-	if slices.ContainsFunc(later, func(next *fsm.Attempt) bool { return next.Restored == nil || !intact(next.Restored) }) {
+	lacksFiles := func(next *fsm.Attempt) bool { return next.Restored == nil || !GapOf(next.Restored).HasAllUsable() }
+	if slices.ContainsFunc(later, lacksFiles) {
 		return Ref{}, false // the newest attempt may lack files that only this one has
 	}
 	rank := a.Rank(run.Node)

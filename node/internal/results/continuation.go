@@ -94,7 +94,7 @@ func (c *Charts) readPast(ctx context.Context, v fsm.View, a *fsm.Attempt, epoch
 		p.last = &recording{attempt: chain[1]}
 	}
 	for _, later := range chain[:slices.Index(chain, p.last.attempt)] {
-		if r := later.Restored; r != nil && !r.Missing.IsZero() && !slices.Contains([]string{"resume.held_back", "resume.file_reverted"}, r.Missing.Code()) {
+		if r := later.Restored; r != nil && !runs.GapOf(r).HasSave() {
 			return p, nil
 		}
 	}

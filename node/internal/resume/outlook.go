@@ -48,20 +48,18 @@ func (f *Facts) foresee(t *training, known *fsm.Outlook, list func() []runs.File
 		var matched bool
 		from, matched = f.expectedSave(list())
 		// A suitable file that is being overwritten matches no save for a moment.
-		hadSuitable := known != nil && !slices.Contains(beforeSuitable, known.Why.Code())
+		hadSuitable := known != nil && !beforeSuitable.Of(known.Why)
 		if !matched || from.path == "" && hadSuitable {
 			return known
 		}
 	}
-	x := &fsm.Outlook{Why: f.doubt(t, from), Try: t.suggestion(), Advice: message.All(f.advice(t)), Observed: !t.several}
+	why, _ := f.doubt(t, from)
+	x := &fsm.Outlook{Why: why, Try: t.suggestion(), Advice: message.All(f.advice(t)), Observed: !t.several}
 	if x.Why.IsZero() {
 		x.Adds = cmp.Or(frameworkOptions[t.framework.Name], message.Clip(t.option().Name, maxOptionName))
 	}
 	return x
 }
-
-// beforeSuitable lists the doubts of a run that has no suitable checkpoint yet.
-var beforeSuitable = []string{"resume.unobserved", "resume.only_weights", "resume.only_unsuitable"}
 
 // expectedSave is like Checkpoints.withOptimizer for the files of a running job. It matches them
 // with saves by size, because only the job's user may open them. matched is set if any file has the

@@ -60,11 +60,11 @@ func Automatic(facts *Facts, found *Checkpoints) *fsm.Addition {
 		return nil
 	}
 	option, parameter, from := t.option(), frameworkOptions[t.framework.Name], found.withOptimizer()
-	if why := facts.doubt(t, from); !why.IsZero() {
+	if why, given := facts.doubt(t, from); !why.IsZero() {
 		try := t.suggestion()
 		note := message.New("resume.declined", "why", why, "args", cmdline.ShellWord(try))
-		if why.Code() == "resume.option_given" {
-			note = message.New("resume.already_given", "option", why.Text("option"), "args", cmdline.ShellWord(try))
+		if given != "" {
+			note = message.New("resume.already_given", "option", given, "args", cmdline.ShellWord(try))
 		}
 		return &fsm.Addition{Note: message.All(append([]message.Message{note}, facts.advice(t)...)), Try: try}
 	}
@@ -85,28 +85,36 @@ func Automatic(facts *Facts, found *Checkpoints) *fsm.Addition {
 }
 
 // doubt returns why cvlab does not make a training continue from a checkpoint, or zero if it does.
-func (f *Facts) doubt(t *training, from saved) message.Message {
+// given is the resume option, if the reason is that the command already sets it.
+func (f *Facts) doubt(t *training, from saved) (why message.Message, given string) {
 	option, parameter := t.option(), frameworkOptions[t.framework.Name]
 	switch {
 	case f.savesOnlyWeights():
-		return message.New("resume.only_weights")
+		return message.New("resume.only_weights"), ""
 	case from.path == "":
-		return message.New("resume.only_unsuitable")
+		return message.New("resume.only_unsuitable"), ""
 	case t.several:
-		return message.New("resume.several_trainings")
+		return message.New("resume.several_trainings"), ""
 	case parameter != "" && t.framework.Given:
-		return message.New("resume.option_given", "option", parameter)
+		return message.New("resume.option_given", "option", parameter), parameter
 	case parameter != "":
 	case !option.Accepted:
-		return message.New("resume.no_option")
+		return message.New("resume.no_option"), ""
 	case option.Given:
-		return message.New("resume.option_given", "option", option.Name)
+		return message.New("resume.option_given", "option", option.Name), option.Name
 	case option.Start != "":
-		return message.New("resume.start_given", "option", option.Start)
+		return message.New("resume.start_given", "option", option.Start), ""
 	case !option.Flag && !from.complete:
-		return message.New("resume.split_checkpoint")
+		return message.New("resume.split_checkpoint"), ""
 	}
-	return message.Message{}
+	return message.Message{}, ""
+}
+
+// beforeSuitable recognizes the stored doubts of a run that has no suitable checkpoint yet.
+var beforeSuitable = message.Causes[bool]{
+	"resume.unobserved":      true,
+	"resume.only_weights":    true,
+	"resume.only_unsuitable": true,
 }
 
 func (f *Facts) savesOnlyWeights() bool {

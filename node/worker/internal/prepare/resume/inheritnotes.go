@@ -57,11 +57,7 @@ func (o omission) heldBack(limit int) message.Message {
 	if o.rank > 0 {
 		command += fmt.Sprintf(" --rank %d", o.rank)
 	}
-	paths, why := namePaths(o.got.HeldBack, limit), describeEvidence(o.got.Evidence)
-	if !o.got.Complete {
-		return message.New("resume.held_back_damaged", "attempt", o.run.Attempt, "why", why, "paths", paths, "command", command)
-	}
-	return message.New("resume.held_back", "attempt", o.run.Attempt, "why", why, "paths", paths, "command", command)
+	return runs.HeldBack(o.got.Complete, o.run.Attempt, describeEvidence(o.got.Evidence), namePaths(o.got.HeldBack, limit), command)
 }
 
 func describeEvidence(e runs.Evidence) message.Message {

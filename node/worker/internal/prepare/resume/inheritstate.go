@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/runs"
@@ -43,9 +42,10 @@ func (s *restoredState) empty() bool {
 }
 
 // partial reports whether the attempt ran before attempts resumed in place, so that its directory
-// has only what it wrote itself. Since then, one that gets no files records a "resume." reason.
+// has only what it wrote itself. Since then, one that gets no files records why.
 func (s *restoredState) partial() bool {
-	return s.attempt.Restored == nil && !strings.HasPrefix(s.attempt.Anew.Code(), "resume.") && !layout.HasManifest(s.dir)
+	soughtFiles := !s.attempt.Anew.IsPlain() && !withoutCheckpoint.Of(s.attempt.Anew)
+	return s.attempt.Restored == nil && !soughtFiles && !layout.HasManifest(s.dir)
 }
 
 // collectRank adds one state of a rank's directory to gatheredDir. States are not merged, unless

@@ -52,6 +52,13 @@ func (h *Hook) resume(ctx context.Context, o hook.Request, res *start) error {
 	return nil
 }
 
+// withoutCheckpoint recognizes the reasons for which fetchNewest finds nothing. They are the only
+// values of fsm.Attempt.Anew that are older than resuming in place.
+var withoutCheckpoint = message.Causes[bool]{
+	"job.no_checkpoint_published": true,
+	"job.checkpoints_unusable":    true,
+}
+
 // fetchNewest tries the checkpoints that the attempt may go on from. It gives where the copy is, "" for none.
 func (h *Hook) fetchNewest(ctx context.Context, o hook.Request, dir string, res *start) (at string, from *fsm.Resumed, err error) {
 	list, must, err := h.origins(ctx, o, &res.inherited)
