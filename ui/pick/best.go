@@ -10,7 +10,6 @@ import (
 	"path"
 	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/cluster/runs/saves"
@@ -128,9 +127,10 @@ func (c *Picker) bestByName(ctx context.Context, e *fsm.Experiment, attempts []*
 	if err != nil {
 		return "", nil, err
 	}
-	name, reason := names.pick(all, trainer, p)
+	name, why := names.pick(all, trainer, p)
 	if name == "" && c.Download && mayKeepBest(all) {
-		name, reason = all[0].path, c.own.qualify(message.New("pick.only_checkpoint"))
+		name = all[0].path
+		why = reason{onlyOne, c.own.qualify(message.New("pick.only_checkpoint"))}
 		if p.isTimed() { // the reasons say that it is from another step
 			c.Doubtful = true
 		} else {
@@ -144,28 +144,29 @@ func (c *Picker) bestByName(ctx context.Context, e *fsm.Experiment, attempts []*
 		}
 		return "", nil, Unusable(c.own.qualify(what), message.New("pick.hint_checkpoints", "experiment", e.ID, "candidates", Candidates(pathsOf(all))))
 	}
-	return name, c.reasonsByName(e, names, all, p, reason), nil
+	return name, c.reasonsByName(e, p, why), nil
 }
 
 // reasonsByName returns the reasons for a best checkpoint that was picked by its name, and records
 // the guesses behind them.
-func (c *Picker) reasonsByName(e *fsm.Experiment, names checkpointNames, all []checkpoint, p *peak, reason message.Message) []message.Message {
-	why := []message.Message{reason}
+func (c *Picker) reasonsByName(e *fsm.Experiment, p *peak, chosen reason) []message.Message {
+	why := []message.Message{chosen.text}
 	if p.isTimed() {
 		why = append(why, message.New("pick.saved_elsewhen", "metric", p.metric, "value", Figure(p.value)))
 	}
-	if !strings.HasPrefix(reason.Code(), "pick.at_") { // the training has marked it
+	switch chosen.basis {
+	case namedBest:
 		// An interruption may have come between the best evaluation and its save.
-		if p != nil && !p.isTimed() && e.Attempts > 1 && reason.Code() == "pick.named_best" {
+		if p != nil && !p.isTimed() && e.Attempts > 1 {
 			why = append(why, message.New("pick.score_unknown"))
 		}
-		return why
-	}
-	if !p.explicit {
-		c.GuessGoal(p.metric, e)
-	}
-	if _, _, certain := names.savedAt(all, p); !certain && reason.Code() == "pick.at_epoch" {
-		c.Guesses = append(c.Guesses, message.New("pick.epoch_guessed"))
+	case atPeak, atGuessedPeak:
+		if !p.explicit {
+			c.GuessGoal(p.metric, e)
+		}
+		if chosen.basis == atGuessedPeak {
+			c.Guesses = append(c.Guesses, message.New("pick.epoch_guessed"))
+		}
 	}
 	return why
 }

@@ -24,15 +24,15 @@ func (c *Picker) Last(ctx context.Context, e *fsm.Experiment) (name string, atte
 	if err != nil {
 		return "", 0, nil, err
 	}
-	name, reason := names.last(all)
+	name, chosen := names.last(all)
 	if name == "" {
 		return "", 0, nil, Unusable(c.own.qualify(message.New("pick.no_last", "experiment", e.ID)),
 			message.New("pick.hint_checkpoints", "experiment", e.ID, "candidates", Candidates(pathsOf(all))))
 	}
-	if reason.Code() != "pick.named_last" {
-		reason = c.own.qualify(reason)
+	if chosen.basis != namedLast {
+		chosen.text = c.own.qualify(chosen.text)
 	}
-	why = append(why, reason)
+	why = append(why, chosen.text)
 	if c.lacksFiles {
 		c.Doubtful = true
 		why = append(why, message.New("pick.files_missing", "experiment", e.ID))
@@ -43,13 +43,13 @@ func (c *Picker) Last(ctx context.Context, e *fsm.Experiment) (name string, atte
 
 // last returns the last of the checkpoints by their names and the reason for choosing it, or "" if
 // it cannot be identified.
-func (n checkpointNames) last(all []checkpoint) (string, message.Message) {
+func (n checkpointNames) last(all []checkpoint) (string, reason) {
 	if len(all) == 1 {
-		return all[0].path, message.New("pick.only_checkpoint")
+		return all[0].path, reason{onlyOne, message.New("pick.only_checkpoint")}
 	}
 	all = filter(all, func(c checkpoint) bool { return !n.best.MatchString(c.stem) })
 	if named := filter(all, func(c checkpoint) bool { return n.final.MatchString(c.stem) }); len(named) == 1 {
-		return named[0].path, message.New("pick.named_last")
+		return named[0].path, reason{namedLast, message.New("pick.named_last")}
 	}
 	byNumbers := func(a, b checkpoint) int {
 		return slices.Compare([]float64{a.step, a.epoch, a.number}, []float64{b.step, b.epoch, b.number})
@@ -57,7 +57,7 @@ func (n checkpointNames) last(all []checkpoint) (string, message.Message) {
 	all = filter(all, func(c checkpoint) bool { return !math.IsNaN(c.step) || !math.IsNaN(c.epoch) || !math.IsNaN(c.number) })
 	slices.SortFunc(all, byNumbers)
 	if i := len(all) - 1; i == 0 || i > 0 && byNumbers(all[i-1], all[i]) != 0 {
-		return all[i].path, message.New("pick.highest_number")
+		return all[i].path, reason{highestNumber, message.New("pick.highest_number")}
 	}
-	return "", message.Message{}
+	return "", reason{}
 }

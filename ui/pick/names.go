@@ -91,19 +91,39 @@ type peak struct {
 	numbered []checkpoint
 }
 
+// basis is what the choice of a checkpoint by its name rests on.
+type basis int
+
+const (
+	onlyOne        basis = iota + 1
+	trainersChoice       // a Hugging Face Trainer has recorded it as the best
+	namedBest
+	namedLast
+	highestNumber
+	atPeak        // its name places it where the goal was best
+	atGuessedPeak // likewise, if the names and the logs count epochs from the same number
+)
+
+// reason explains the choice of a checkpoint by its name.
+type reason struct {
+	basis basis
+	text  message.Message
+}
+
 // pick returns the best checkpoint and the reason for choosing it, or "" if it cannot be identified.
 // p is nil for a run without a result. trainer lists the best checkpoints that Hugging Face Trainers
 // have recorded.
-func (n checkpointNames) pick(all []checkpoint, trainer []string, p *peak) (string, message.Message) {
-	marked, why := filter(all, func(c checkpoint) bool { return slices.Contains(trainer, c.path) }), message.New("pick.trainer")
+func (n checkpointNames) pick(all []checkpoint, trainer []string, p *peak) (string, reason) {
+	marked := filter(all, func(c checkpoint) bool { return slices.Contains(trainer, c.path) })
+	why := reason{trainersChoice, message.New("pick.trainer")}
 	if len(marked) == 0 {
-		marked, why = filter(all, func(c checkpoint) bool { return n.best.MatchString(c.stem) }), message.New("pick.named_best")
+		marked = filter(all, func(c checkpoint) bool { return n.best.MatchString(c.stem) })
+		why = reason{namedBest, message.New("pick.named_best")}
 	}
 	var at []checkpoint
-	var atWhy message.Message
-	var certain bool
+	var atWhy reason
 	if p != nil {
-		at, atWhy, certain = n.savedAt(all, p)
+		at, atWhy = n.savedAt(all, p)
 		at = filter(at, func(c checkpoint) bool { return !p.isAtNeighbor(c) })
 		if both := filter(at, func(c checkpoint) bool {
 			return slices.ContainsFunc(marked, func(m checkpoint) bool { return m.path == c.path })
@@ -112,7 +132,7 @@ func (n checkpointNames) pick(all []checkpoint, trainer []string, p *peak) (stri
 		}
 	}
 	switch {
-	case len(at) == 1 && certain && p.explicit: // the training may rank by another metric
+	case len(at) == 1 && atWhy.basis == atPeak && p.explicit: // the training may rank by another metric
 		return at[0].path, atWhy
 	case len(marked) == 1:
 		return marked[0].path, why
@@ -120,10 +140,10 @@ func (n checkpointNames) pick(all []checkpoint, trainer []string, p *peak) (stri
 		return at[0].path, atWhy
 	case p != nil && p.final && len(marked)+len(at) == 0:
 		if last := filter(all, func(c checkpoint) bool { return n.final.MatchString(c.stem) }); len(last) == 1 {
-			return last[0].path, message.New("pick.at_end", "metric", p.metric, "value", Figure(p.value))
+			return last[0].path, reason{atPeak, message.New("pick.at_end", "metric", p.metric, "value", Figure(p.value))}
 		}
 	}
-	return "", message.Message{}
+	return "", reason{}
 }
 
 // mayKeepBest reports whether a run has a single checkpoint whose name does not say when it was
@@ -155,16 +175,16 @@ func (n checkpointNames) numberedAt(all []checkpoint, p *peak) []checkpoint {
 			last = max(last, epoch)
 		}
 	}
-	at, _, certain := n.savedAt(all, p)
-	if !certain || last-first != p.lastEpoch-p.firstEpoch {
+	at, why := n.savedAt(all, p)
+	if why.basis != atPeak || last-first != p.lastEpoch-p.firstEpoch {
 		return nil
 	}
 	return at
 }
 
-// savedAt returns the checkpoints whose names place them at the peak. certain is false if that
-// assumes that the names and the logs count epochs from the same number.
-func (n checkpointNames) savedAt(all []checkpoint, p *peak) (at []checkpoint, why message.Message, certain bool) {
+// savedAt returns the checkpoints whose names place them at the peak. The basis is atPeak or
+// atGuessedPeak.
+func (n checkpointNames) savedAt(all []checkpoint, p *peak) (at []checkpoint, why reason) {
 	// An unlabeled counter counts epochs unless it exceeds them.
 	countsSteps := slices.ContainsFunc(all, func(c checkpoint) bool { return c.number > p.lastEpoch+1 }) || math.IsNaN(p.lastEpoch)
 	var byEpoch []checkpoint
@@ -184,10 +204,14 @@ func (n checkpointNames) savedAt(all []checkpoint, p *peak) (at []checkpoint, wh
 		}
 	}
 	if len(at) > 0 {
-		return at, message.New("pick.at_step", "step", count(p.step), "metric", p.metric, "value", Figure(p.value)), true
+		return at, reason{atPeak, message.New("pick.at_step", "step", count(p.step), "metric", p.metric, "value", Figure(p.value))}
 	}
-	at, certain = n.savedInEpoch(byEpoch, p)
-	return at, message.New("pick.at_epoch", "epoch", count(p.epoch), "metric", p.metric, "value", Figure(p.value)), certain
+	why = reason{atPeak, message.New("pick.at_epoch", "epoch", count(p.epoch), "metric", p.metric, "value", Figure(p.value))}
+	at, certain := n.savedInEpoch(byEpoch, p)
+	if !certain {
+		why.basis = atGuessedPeak
+	}
+	return at, why
 }
 
 // savedInEpoch is savedAt for names with an epoch. Scripts often count from 0 in names and from 1 in

@@ -97,8 +97,8 @@ func TestBestCheckpoint(t *testing.T) {
 	} {
 		names := newCheckpointNames()
 		got, why := names.pick(names.checkpoints(listingOf(c.files), []string{"saved/epoch2.state", "saved/epoch3.state"}), c.trainer, c.peak)
-		if got != c.want || why.IsZero() != (got == "") {
-			t.Errorf("%s: chose %q (%s), want %q", c.name, got, why, c.want)
+		if got != c.want || why.text.IsZero() != (got == "") {
+			t.Errorf("%s: chose %q (%s), want %q", c.name, got, why.text, c.want)
 		}
 	}
 }

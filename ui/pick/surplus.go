@@ -30,6 +30,7 @@ type Saved struct {
 	// Stays says why it is kept. It is zero if the file can be deleted.
 	Stays message.Message
 
+	isBest  bool     // it stays because it belongs, or may belong, to a best checkpoint
 	targets []string // of a link
 }
 
@@ -189,7 +190,7 @@ func (s sorter) sort(files []*Saved) {
 		}
 	}
 	for _, f := range files {
-		f.Stays = s.reasonToKeep(f.Path)
+		f.Stays, f.isBest = s.reasonToKeep(f.Path)
 	}
 	s.followLinks(files)
 }
@@ -219,25 +220,25 @@ func (s sorter) isCheckpoint(name string) bool {
 	return false
 }
 
-// reasonToKeep returns why a file stays, or the zero message.
-func (s sorter) reasonToKeep(name string) message.Message {
+// reasonToKeep returns why a file stays, or the zero message. isBest is as in Saved.
+func (s sorter) reasonToKeep(name string) (why message.Message, isBest bool) {
 	for best, chosen := range s.best {
 		if subpath.Within(name, best) {
-			return message.New("files.kept_best", "reasons", chosen.why)
+			return message.New("files.kept_best", "reasons", chosen.why), true
 		}
 	}
 	for best := range s.best {
 		if s.isSameSave(name, best) && !s.isOfOtherTraining(name, best) {
-			return message.New("files.kept_beside_best")
+			return message.New("files.kept_beside_best"), true
 		}
 	}
 	switch {
 	case s.isNamedBest(name):
-		return message.New("files.kept_named_best")
+		return message.New("files.kept_named_best"), true
 	case !s.isCheckpoint(name):
-		return message.New("files.kept_unknown")
+		return message.New("files.kept_unknown"), false
 	}
-	return message.Message{}
+	return message.Message{}, false
 }
 
 // isNamedBest looks only at the last components of a path, since a whole run may be in a directory
@@ -289,14 +290,14 @@ var lastNumber = regexp.MustCompile(`[-_](\d+)$`)
 // as latest.pth, shares the fate of its target.
 func (s sorter) followLinks(files []*Saved) {
 	for _, link := range files {
-		isProtected := !link.Stays.IsZero() && link.Stays != message.New("files.kept_unknown")
-		if len(link.targets) == 0 || !isProtected {
+		if len(link.targets) == 0 || !link.isBest {
 			continue
 		}
 		for _, target := range link.targets {
 			for _, f := range files {
 				if f.Stays.IsZero() && subpath.Within(f.Path, target) {
 					f.Stays = link.Stays
+					f.isBest = true
 				}
 			}
 		}

@@ -67,8 +67,8 @@ func (c *Picker) savedAtPeak(ctx context.Context, e *fsm.Experiment, p *peak) (n
 	case !p.explicit:
 		c.GuessGoal(p.metric, e)
 	}
-	at, _, certain := names.savedAt([]checkpoint{v.checkpoint}, p)
-	isKnown := len(why) > 0 || v.peak.Window.Observed || isConfirmed || (len(at) > 0 && certain)
+	at, atWhy := names.savedAt([]checkpoint{v.checkpoint}, p)
+	isKnown := len(why) > 0 || v.peak.Window.Observed || isConfirmed || (len(at) > 0 && atWhy.basis == atPeak)
 	if !isKnown {
 		c.Guesses = append(c.Guesses, message.New("pick.time_guessed"))
 	}
@@ -219,7 +219,7 @@ func (n checkpointNames) preferred(list []version, trainer []string, p *peak, la
 	for i, v := range list {
 		all[i] = v.checkpoint
 	}
-	named, _, _ := n.savedAt(all, p)
+	named, _ := n.savedAt(all, p)
 	narrow(func(v version) bool { return slices.Contains(pathsOf(named), v.path) })
 	narrow(func(v version) bool { return !math.IsNaN(v.step) || !math.IsNaN(v.namedEpoch()) })
 	narrow(func(v version) bool { return n.final.MatchString(v.stem) })
@@ -259,7 +259,7 @@ func (c *Picker) namedAtPeak(ctx context.Context, e *fsm.Experiment, p *peak) (n
 	all, _ := c.checkpoints(e, names, own)                           // there may be none
 	trainer, _ := c.trainersBest(ctx, []*fsm.Attempt{a}, own, names) // the last attempt's are read next
 	plain := filter(all, func(k checkpoint) bool { return averaged.MatchString(k.stem) == averaged.MatchString(p.metric) })
-	name, reason := names.pick(plain, trainer, p)
+	name, chosen := names.pick(plain, trainer, p)
 	if name == "" {
 		return "", 0, nil, nil
 	}
@@ -270,5 +270,5 @@ func (c *Picker) namedAtPeak(ctx context.Context, e *fsm.Experiment, p *peak) (n
 	if _, isKept := kept[name]; !isKept && a.Token != e.Token {
 		attempt = a.Number
 	}
-	return name, attempt, c.reasonsByName(e, names, all, p, reason), nil
+	return name, attempt, c.reasonsByName(e, p, chosen), nil
 }
