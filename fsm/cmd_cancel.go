@@ -25,7 +25,7 @@ func (c *Cancel) apply(t *tx) Result {
 		}
 		reason := c.Reason
 		if reason.IsZero() {
-			reason = message.New("state.cancelled_by", "user", t.by)
+			reason = CancelledBy(t.by)
 		}
 		if a := t.view().Attempt(e.Token); a != nil && a.State == AttemptStarted {
 			e.Cancelling, e.Message = true, reason
@@ -36,6 +36,50 @@ func (c *Cancel) apply(t *tx) Result {
 		return message.Message{}
 	})
 }
+
+// CancelledBy returns the reason for a cancellation that a user has not explained.
+func CancelledBy(user string) message.Message {
+	return message.New("state.cancelled_by", "user", user)
+}
+
+// CancelCause says why an experiment was cancelled.
+type CancelCause int
+
+// Values of CancelCause.
+const (
+	CancelOther      CancelCause = iota // by another user, or by cvlab for a reason not listed here
+	CancelByOwner                       // without an explanation
+	CancelInOwnWords                    // with plain text, which is taken to be the owner's
+	CancelDependency                    // a dependency ended with the wrong outcome
+	CancelBySearch                      // a trial was stopped early
+)
+
+// cancelCauses affects apply, so its entries must never change.
+var cancelCauses = message.Causes[CancelCause]{
+	"plan.dependency_failed":    CancelDependency,
+	"plan.dependency_cancelled": CancelDependency,
+	"search.stopped":            CancelBySearch,
+}
+
+// CancelCauseOf decodes the message of a cancelled experiment that belongs to owner.
+func CancelCauseOf(reason message.Message, owner string) CancelCause {
+	if reason.IsPlain() {
+		return CancelInOwnWords
+	}
+	if cause := cancelCauses.Of(reason); cause != CancelOther {
+		return cause
+	}
+	if reason == CancelledBy(owner) {
+		return CancelByOwner
+	}
+	return CancelOther
+}
+
+// KnownToOwner reports whether the owner needs no notice of such a cancellation.
+func (c CancelCause) KnownToOwner() bool { return c == CancelByOwner || c == CancelInOwnWords }
+
+// CancelCause returns the cause of a cancelled or cancelling experiment.
+func (e *Experiment) CancelCause() CancelCause { return CancelCauseOf(e.Message, e.User) }
 
 // cancelUnstarted ends an experiment of which nothing can be running: no Start was applied, and none can be any more.
 func (t *tx) cancelUnstarted(e *Experiment, reason message.Message) {

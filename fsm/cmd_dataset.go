@@ -280,6 +280,19 @@ func (c *RemoveDataset) apply(t *tx) Result {
 	return ok()
 }
 
+// datasetAudits recognizes the messages of describeDataset, which only those who see the dataset may
+// read.
+var datasetAudits = message.Causes[bool]{
+	"state.audit_dataset_add":      true,
+	"state.audit_dataset_update":   true,
+	"state.audit_dataset_lab":      true,
+	"state.audit_dataset_projects": true,
+	"state.audit_dataset_private":  true,
+	"state.audit_dataset_unpin":    true,
+	"state.audit_dataset_pin":      true,
+	"state.audit_dataset_remove":   true,
+}
+
 // describeDataset returns the audit message of a command on a dataset.
 func (t *tx) describeDataset(c Command) message.Message {
 	switch c := c.(type) {

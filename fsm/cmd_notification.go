@@ -128,7 +128,7 @@ func (e *Experiment) stopped(was Status) bool {
 	case Held:
 		return was == Running
 	case Cancelled:
-		return e.Message.Code() != "" && e.Message != message.New("state.cancelled_by", "user", e.User)
+		return !e.CancelCause().KnownToOwner()
 	}
 	return false
 }

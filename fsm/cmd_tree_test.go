@@ -1,6 +1,7 @@
 package fsm_test
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -212,8 +213,8 @@ func TestDatasetPrivacy(t *testing.T) {
 	other := fsm.TreeInfo{ID: "other", Kind: fsm.TreeDataset, Owner: "bob"}
 	l.as("bob", &fsm.AddDataset{Name: "pets", Node: "a", Path: "/bob", Tree: other}, "")
 	l.as("bob", &fsm.ShareDataset{Dataset: fsm.DatasetName{Owner: "bob", Name: "pets"}, Lab: ptr(true)}, "")
-	if _, why := l.state.View().FindDataset("kim", "pets"); why.Code() != "state.dataset_ambiguous" {
-		t.Errorf("two shared datasets: %q", why)
+	if _, err := l.state.View().FindDataset("kim", "pets"); !errors.Is(err, fsm.ErrAmbiguousDataset) {
+		t.Errorf("two shared datasets: %v", err)
 	}
 	if d, _ := l.state.View().FindDataset("bob", "pets"); d.Owner != "bob" {
 		t.Errorf("bob got %s instead of his own", d)

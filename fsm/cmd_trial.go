@@ -27,13 +27,9 @@ type Check struct {
 // MaxChecks is the maximum number of times that a trial is compared with the others.
 const MaxChecks = 20
 
-// stoppedEarly is the message code that distinguishes a trial that was stopped early from a
-// cancelled one, so it must never change.
-const stoppedEarly = "search.stopped"
-
 // StoppedEarly reports whether an experiment ended because its search stopped it.
 func (e *Experiment) StoppedEarly() bool {
-	return e.Status == Cancelled && e.Trial != nil && e.Trial.StoppedAt > 0 && e.Message.Code() == stoppedEarly
+	return e.Status == Cancelled && e.Trial != nil && e.Trial.StoppedAt > 0 && e.CancelCause() == CancelBySearch
 }
 
 // Outcome returns the status as dependents and waiting clients see it: an early stop counts as

@@ -165,8 +165,7 @@ func (c *Observe) apply(t *tx) Result {
 			a.Outside = append(slices.Clip(a.Outside), path)
 		}
 	}
-	known := func(m message.Message) bool { return m.Code() == c.Caveat.Code() }
-	if !c.Caveat.IsZero() && !slices.ContainsFunc(a.Caveats, known) {
+	if !c.Caveat.IsZero() && !slices.ContainsFunc(a.Caveats, c.Caveat.SameKind) {
 		a.Caveats = append(slices.Clip(a.Caveats), c.Caveat)
 	}
 	if !c.Invalid.IsZero() {

@@ -44,14 +44,6 @@ func (v View) Waits(s *Spec) (open []uint64, lost uint64) {
 	return open, lost
 }
 
-// Message codes for an experiment that is cancelled because a dependency ended with the wrong
-// outcome. A retry of the dependency uses them to find the experiments to requeue, so they must
-// never change.
-const (
-	parentFailed    = "plan.dependency_failed"
-	parentCancelled = "plan.dependency_cancelled"
-)
-
 // requeueDependents requeues, transitively, the experiments that were cancelled only because of
 // parents, which are now back in the queue.
 func (t *tx) requeueDependents(parents []uint64) []uint64 {
@@ -78,7 +70,7 @@ func (t *tx) requeueDependents(parents []uint64) []uint64 {
 		}
 		for id := range b.Members() {
 			e := t.experiment(id)
-			if code := e.Message.Code(); e.Status == Cancelled && (code == parentFailed || code == parentCancelled) {
+			if e.Status == Cancelled && e.CancelCause() == CancelDependency {
 				e.sendBack()
 				t.putExperiment(e)
 				back[id] = true

@@ -96,9 +96,9 @@ func (t *tx) chooseDataset(e *Experiment, c DatasetChoice) message.Message {
 			c.Dataset = in.Dataset
 		}
 	}
-	d, why := v.For(e.User).FindDataset(e.User, strings.TrimPrefix(c.Dataset.String(), "/"))
-	if d == nil {
-		return why
+	d, err := v.For(e.User).FindDataset(e.User, strings.TrimPrefix(c.Dataset.String(), "/"))
+	if err != nil {
+		return message.Of(err)
 	}
 	chosen := d.InputOf(c.Version, "")
 	if chosen.Tree == "" {
@@ -149,7 +149,7 @@ func (v View) Unrequested(e *Experiment, name string) *Dataset {
 // setData gives e the data of s. history describes what that replaces.
 func (e *Experiment) setData(s *Spec, history []message.Message) {
 	earlier := cmp.Or(e.Data, &Data{}).History
-	subject := func(m message.Message) message.Message { return m.Recode(m.Code(), "attempt", "dataset", "path") }
+	subject := func(m message.Message) message.Message { return m.Only("attempt", "dataset", "path") }
 	unread := func(m message.Message) bool { // it was chosen after the last attempt
 		return e.Attempts == 0 || slices.ContainsFunc(earlier, func(o message.Message) bool { return subject(o) == subject(m) })
 	}

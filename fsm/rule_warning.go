@@ -33,10 +33,15 @@ func completionMessage(r *Results, a *Attempt) message.Message {
 	return message.New("training.warning", "problem", warning)
 }
 
-// IsWarning reports whether a message is a warning about a completed run.
-func IsWarning(m message.Message) bool {
-	return m.Code() == "exit.warning" || m.Code() == "layer.warning" || m.Code() == "training.warning"
+// warningMessages affects apply, so its entries must never change.
+var warningMessages = message.Causes[bool]{
+	"exit.warning":     true,
+	"layer.warning":    true,
+	"training.warning": true,
 }
+
+// IsWarning reports whether a message is a warning about a completed run.
+func IsWarning(m message.Message) bool { return warningMessages.Of(m) }
 
 // Warned reports whether an experiment completed with a warning, which is then its Message.
 func (e *Experiment) Warned() bool { return e.Status == Completed && IsWarning(e.Message) }

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -70,6 +71,33 @@ func (n Node) With(old *Node) Node {
 	n.Draining, n.Removed, n.JoinedAt, n.Strikes, n.LostAt, n.Former = old.Draining, old.Removed, old.JoinedAt, old.Strikes, old.LostAt, old.Former
 	n.ReportedLost, n.StorageProblems = old.ReportedLost, old.StorageProblems
 	return n
+}
+
+// KitState says whether a node can run cvlab-kit.
+type KitState int
+
+// Values of KitState.
+const (
+	KitAbsent   KitState = iota
+	KitChecking          // the node has yet to see whether it starts
+	KitBroken
+	KitReady
+)
+
+// KitUnchecked returns the KitProblem of a node in the state KitChecking.
+func KitUnchecked() message.Message { return message.New("kit.trying") }
+
+var kitStates = message.Causes[KitState]{"kit.trying": KitChecking}
+
+// KitState decodes Kit and KitProblem.
+func (n *Node) KitState() KitState {
+	switch {
+	case n.Kit:
+		return KitReady
+	case n.KitProblem.IsZero():
+		return KitAbsent
+	}
+	return cmp.Or(kitStates.Of(n.KitProblem), KitBroken)
 }
 
 // FitNode gives a node's description of itself as a cluster of a state version takes it.

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"time"
@@ -143,6 +144,37 @@ type EarlierFile struct {
 	LastCheckpoint bool `json:"last_checkpoint,omitempty" since:"19"`
 	// Training is the number of the training whose checkpoint it is, if the run has several, or 0.
 	Training int `json:"training,omitempty" since:"19"`
+}
+
+// Criterion is what a checkpoint was chosen for.
+type Criterion string
+
+// Values of Criterion, as in the sources RUN:best and RUN:last.
+const (
+	CriterionBest Criterion = "best"
+	CriterionLast Criterion = "last"
+)
+
+// criteria decodes the reasons that package pick gives.
+var criteria = message.Causes[Criterion]{
+	"pick.named_last":      CriterionLast,
+	"pick.highest_number":  CriterionLast,
+	"pick.named_best":      CriterionBest,
+	"pick.trainer":         CriterionBest,
+	"pick.only_checkpoint": CriterionBest,
+	"pick.at_end":          CriterionBest,
+	"pick.at_epoch":        CriterionBest,
+	"pick.at_equal":        CriterionBest,
+	"pick.at_step":         CriterionBest,
+}
+
+// Criterion decodes Reason. It returns "" for a file that the user has named.
+func (f EarlierFile) Criterion() (found Criterion) {
+	f.Reason.Rewrite(func(m message.Message) message.Message {
+		found = cmp.Or(criteria.Of(m), found)
+		return m
+	})
+	return found
 }
 
 // Axis is one swept key of a config.

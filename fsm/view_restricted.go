@@ -184,7 +184,7 @@ func (v View) TreeName(t *Tree) string {
 
 // hidesDatasetIn reports whether an audit message names a dataset that the viewer cannot see.
 func (v View) hidesDatasetIn(m message.Message) bool {
-	if v.viewer == "" || !strings.HasPrefix(m.Code(), "state.audit_dataset_") {
+	if v.viewer == "" || !datasetAudits.Of(m) {
 		return false
 	}
 	name := m.Text("dataset")
@@ -217,6 +217,22 @@ func (v View) redactQueue(queue []*Queued) []*Queued {
 	return queue
 }
 
+// disclosure is what a message quotes from a run that it does not identify, and that may thus be
+// hidden.
+type disclosure int
+
+const (
+	quotesPath disclosure = iota + 1
+	quotesOutput
+	quotesProgram
+)
+
+var disclosures = message.Causes[disclosure]{
+	"state.checkpoint_path_outside": quotesPath,
+	"plan.fault_saying":             quotesOutput,
+	"plan.fault_of_program":         quotesProgram,
+}
+
 func (v View) redactAudited(a *Audited) *Audited {
 	if v.hidesDatasetIn(a.Sentence) {
 		shown := *a
@@ -231,12 +247,12 @@ func (v View) redactAudited(a *Audited) *Audited {
 		if project := m.Text("project"); v.HidesProject(project) {
 			alias = v.restriction.aliases[project]
 		}
-		if m.Code() == "state.checkpoint_path_outside" { // the message does not identify the run
+		if disclosures.Of(m) == quotesPath {
 			return message.New("state.checkpoint_path_outside", "path", "…")
 		}
 		return m
 	})
-	if a.Sentence.Code() == "" { // state version 1 stored English sentences
+	if a.Sentence.IsPlain() { // state version 1 stored English sentences
 		_, project, _ := strings.Cut(a.Sentence.String(), " project ")
 		alias = v.restriction.aliases[project]
 	}
@@ -254,10 +270,10 @@ func (v View) Redact(m message.Message) message.Message {
 		return m
 	}
 	return m.Rewrite(func(m message.Message) message.Message {
-		switch m.Code() {
-		case "plan.fault_saying":
+		switch disclosures.Of(m) {
+		case quotesOutput:
 			return m.Recode("plan.fault", "experiments")
-		case "plan.fault_of_program":
+		case quotesProgram:
 			return message.New("state.one_program")
 		}
 		return m

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"errors"
 	"iter"
 	"slices"
 	"strings"
@@ -146,17 +147,20 @@ func (v View) DatasetsOf(tree string) []*Dataset {
 	return found
 }
 
+// ErrAmbiguousDataset is the cause of FindDataset's error if several datasets have the name.
+var ErrAmbiguousDataset = errors.New("several datasets have this name")
+
 // FindDataset resolves a name as a user typed it, or returns the reason why it cannot. NAME is the
 // user's own dataset, or else the only one of that name that is shared with them. OWNER/NAME is any
 // visible dataset, which an administrator may see without being allowed to use it.
-func (v View) FindDataset(user, name string) (*Dataset, message.Message) {
+func (v View) FindDataset(user, name string) (*Dataset, error) {
 	key := DatasetName{Owner: user, Name: name}
 	i := strings.LastIndexByte(name, '/')
 	if i >= 0 {
 		key = DatasetName{Owner: name[:i], Name: name[i+1:]}
 	}
 	if d := v.redactDataset(v.datasetNamed(key)); d != nil {
-		return d, message.Message{}
+		return d, nil
 	}
 	var found *Dataset
 	var names []string
@@ -167,9 +171,9 @@ func (v View) FindDataset(user, name string) (*Dataset, message.Message) {
 	}
 	switch len(names) {
 	case 0:
-		return nil, message.New("state.dataset_not_found", "dataset", name)
+		return nil, message.Err("state.dataset_not_found", "dataset", name)
 	case 1:
-		return found, message.Message{}
+		return found, nil
 	}
-	return nil, message.New("state.dataset_ambiguous", "dataset", name, "datasets", names)
+	return nil, message.Err("state.dataset_ambiguous", "dataset", name, "datasets", names).Because(ErrAmbiguousDataset)
 }

@@ -116,6 +116,9 @@ func TestAServiceFoundsNothingByItself(t *testing.T) {
 	if why, err := o.missing(); err != nil || why.Code() != "start.data_absent" {
 		t.Errorf("as a service: %v %v", why, err)
 	}
+	if why, err := MissingDisk(o.Options); err != nil || !why.IsZero() {
+		t.Errorf("the disk is mounted: %v %v", why, err)
+	}
 	o.Options.DataMount = ""
 	if why, err := o.missing(); err != nil || !why.IsZero() {
 		t.Errorf("by hand: %v %v", why, err)

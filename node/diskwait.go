@@ -163,8 +163,11 @@ func (o *Opener) awaitData(ctx context.Context) error {
 	}
 }
 
-// MissingDisk says why a node should not start on its data directory now, zero if it may.
-func MissingDisk(o Options) (message.Message, error) { return (&Opener{Options: o}).missing() }
+// MissingDisk explains that the disk of the data directory is not mounted, or returns the zero
+// message.
+func MissingDisk(o Options) (message.Message, error) {
+	return datadir.MissingDisk(o.DataDir, o.DataMount, "")
+}
 
 func (o *Opener) missing() (message.Message, error) {
 	return datadir.Missing(o.Options.DataDir, o.Options.DataMount, o.fstab)

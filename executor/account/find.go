@@ -25,6 +25,8 @@ var (
 	ErrSystem = errors.New("it is a system account")
 	// ErrSilent is returned when the machine's account lookup tools fail.
 	ErrSilent = errors.New("account lookup failed on this machine")
+	// ErrNoID means that a user has no account here, and that the cluster has not assigned an ID.
+	ErrNoID = errors.New("the user has no user ID yet")
 )
 
 // findTime is the timeout for an account lookup, which may query a directory service over the

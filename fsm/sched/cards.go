@@ -31,7 +31,7 @@ func (ex *explainer) cardReasons(n *need, matches []match, id uint64) []CardReas
 	}
 	var list []CardReason
 	for _, v := range matches {
-		out := n.unfit(v.machine)
+		_, out := n.unfit(v.machine)
 		if v.avoided || v.lacking != noShortage && !v.fits() {
 			out = v.unfit
 		}

@@ -33,9 +33,7 @@ func Copies(in Input, ids []uint64) map[uint64]Copying {
 }
 
 // IsCopying reports whether a wait reason describes a copy in progress.
-func IsCopying(reason message.Message) bool {
-	return reason.Code() == "plan.copying" || reason.Code() == "plan.also_copying"
-}
+func IsCopying(reason message.Message) bool { return DelayOf(reason) == DelayCopying }
 
 // copyingFor returns the copies to the machines where watched experiments of one submission are
 // expected to start.

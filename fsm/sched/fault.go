@@ -240,7 +240,7 @@ func couldTake(v fsm.View, n *fsm.Node, spec *fsm.Spec) bool {
 	need := newNeed(v, keyOf(spec, len(n.GPUs) > 0), spec)
 	m := &machine{Node: n}
 	m.addCards()
-	if !need.unfit(m).IsZero() {
+	if !need.admits(m) {
 		return false
 	}
 	return len(n.GPUs) >= need.gpus && (need.gpus > 0 || n.CPUSlots > 0)

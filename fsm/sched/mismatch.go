@@ -146,7 +146,7 @@ func modelsOf(v fsm.View, a *fsm.Attempt) (models []string) {
 func (n *need) couldUse(node *fsm.Node) bool {
 	m := &machine{Node: node}
 	m.addCards()
-	if m.NoExec || !n.unfit(m).IsZero() || n.usesSnapshot(m) && !incompatible(n.excluded.snapshot, node, n.gpus > 0).IsZero() {
+	if m.NoExec || !n.admits(m) || n.usesSnapshot(m) && !incompatible(n.excluded.snapshot, node, n.gpus > 0).IsZero() {
 		return false
 	}
 	return len(n.askedOf(m)) >= n.gpus && (n.gpus > 0 || m.CPUSlots > 0)

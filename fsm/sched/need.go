@@ -209,6 +209,8 @@ type match struct {
 	*machine
 	// unfit says why the machine cannot take it however much work ends; zero when it can, now or later.
 	unfit message.Message
+	// obstacle classifies unfit.
+	obstacle obstacle
 	// avoided is set when the only reason is that it lost the last attempt.
 	avoided bool
 	// faulty is set when the only reason is that it fails such work.
@@ -274,7 +276,7 @@ func (s *survey) judge(n *need, m *machine) match {
 	case n.inputs == nil:
 	case v.fits():
 		v.lacking, v.unfit = s.copies.shortageOf(n, m)
-	case v.unfit.Code() == "plan.node_lacks":
+	case v.obstacle == lacksPrerequisite:
 		// The run was tried there without its snapshot, so say why it had none.
 		if why := s.copies.whyWaived(n, m); !why.IsZero() {
 			v.unfit = message.New("plan.node_lacks", "reason", message.New("plan.lacks_without_copy", "cause", why, "reason", n.lacks[m.ID].Reason))
@@ -286,7 +288,7 @@ func (s *survey) judge(n *need, m *machine) match {
 // judgeSlots is like judge, but ignores the inputs.
 func (s *survey) judgeSlots(n *need, m *machine) match {
 	v := match{machine: s.load(m), judged: m.changes}
-	if v.unfit = n.unfit(m); !v.fits() {
+	if v.obstacle, v.unfit = n.unfit(m); !v.fits() {
 		return v
 	}
 	v.short = n.shortOn(m)

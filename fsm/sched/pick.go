@@ -130,6 +130,7 @@ func (n *need) stayHome(matches []match) bool {
 	for i := range matches {
 		if v := &matches[i]; i != home && v.eligible() {
 			v.unfit, v.lacking = message.New("plan.node_lacks_output", "node", matches[home].Name), noShortage
+			v.obstacle = lacksOutput
 		}
 	}
 	return true

@@ -118,6 +118,24 @@ func all(of, list []uint64) bool {
 	return !slices.ContainsFunc(of, func(id uint64) bool { return !slices.Contains(list, id) })
 }
 
+// Delay classifies the wait reasons on which their readers act.
+type Delay int
+
+// Values of Delay. It is zero for any other reason.
+const (
+	DelayCopying Delay = iota + 1 // Copies has an entry for the experiment
+	DelayStalled                  // a machine makes no progress in starting it
+)
+
+var delays = message.Causes[Delay]{
+	"plan.copying":      DelayCopying,
+	"plan.also_copying": DelayCopying,
+	"plan.stalled":      DelayStalled,
+}
+
+// DelayOf decodes a wait reason.
+func DelayOf(reason message.Message) Delay { return delays.Of(reason) }
+
 func (ex *explainer) notWaiting(e *fsm.Experiment) message.Message {
 	switch e.Status {
 	case fsm.Held:
@@ -168,8 +186,8 @@ func (ex *explainer) noSlot(n *need) said {
 	matches, idle := ex.s.judgeForReasons(n)
 	fit := slices.DeleteFunc(slices.Clone(matches), func(v match) bool { return !v.fits() })
 	request := n.request(ex.s)
-	if i := slices.IndexFunc(matches, func(v match) bool { return v.unfit.Code() == "plan.node_lacks_output" }); i >= 0 {
-		request = message.New("plan.staying_on_node", "request", request, "node", matches[i].unfit.Text("node"))
+	if slices.ContainsFunc(matches, func(v match) bool { return v.obstacle == lacksOutput }) {
+		request = message.New("plan.staying_on_node", "request", request, "node", ex.s.nameOf(n.home))
 	}
 	if i := slices.IndexFunc(matches, func(v match) bool { return v.avoided }); i >= 0 {
 		request = message.New("plan.avoiding_node", "request", request, "node", matches[i].Name)

@@ -175,14 +175,14 @@ func runsOn(slots []slot) (runs []*run) {
 
 // tooSmall returns why a machine could not make the need's reservation even if it were empty, or
 // the zero message if it could.
-func (n *need) tooSmall(m *machine) message.Message {
+func (n *need) tooSmall(m *machine) (obstacle, message.Message) {
 	switch {
 	case m.Capacity.Covers(n.resources):
-		return message.Message{}
+		return unclassified, message.Message{}
 	case m.Capacity.IsZero():
-		return message.New("plan.node_no_capacity")
+		return unknownCapacity, message.New("plan.node_no_capacity")
 	}
-	return message.New("plan.node_too_small", "resources", amountOf(m.Capacity, n.resources.Minus(m.Capacity), false))
+	return unclassified, message.New("plan.node_too_small", "resources", amountOf(m.Capacity, n.resources.Minus(m.Capacity), false))
 }
 
 // noneLargeEnough explains that the need's reservation exceeds every machine that runs experiments.

@@ -21,8 +21,9 @@ func TooLarge(v fsm.View, spec *fsm.Spec) message.Message {
 		}
 		x := match{machine: &machine{Node: node}}
 		x.addCards()
-		x.unfit, x.asked = n.unfit(x.machine), n.askedOf(x.machine)
-		isUnknown := x.unfit.Code() == "plan.node_no_capacity" ||
+		x.obstacle, x.unfit = n.unfit(x.machine)
+		x.asked = n.askedOf(x.machine)
+		isUnknown := x.obstacle == unknownCapacity ||
 			slices.ContainsFunc(x.cards, func(c *card) bool { return c.total == 0 })
 		if isUnknown {
 			return message.Message{}
@@ -53,15 +54,17 @@ func (n *need) unfitNodes(matches []match) message.Message {
 	}
 	var groups []group
 	unfit := 0
+	allLackKit := true
 	for _, v := range matches {
 		if v.fits() || n.nodeID != "" && v.ID != n.nodeID {
 			continue
 		}
 		unfit++
+		allLackKit = allLackKit && v.obstacle == lacksKit
 		// A prerequisite that several machines lack is reported once, since its message includes
 		// the fix.
 		i := slices.IndexFunc(groups, func(g group) bool {
-			return g.state == v.unfit && (g.state.Code() == "plan.node_lacks" || v.lacking != noShortage)
+			return g.state == v.unfit && (v.obstacle == lacksPrerequisite || v.lacking != noShortage)
 		})
 		if i < 0 {
 			i, groups = len(groups), append(groups, group{state: v.unfit})
@@ -85,7 +88,7 @@ func (n *need) unfitNodes(matches []match) message.Message {
 		return reasons[0]
 	case len(reasons) == 0:
 		return message.New("plan.cluster_size", "nodes", fit)
-	case fit == 0 && !slices.ContainsFunc(groups, func(g group) bool { return g.state.Code() != "plan.node_no_kit" }):
+	case fit == 0 && allLackKit:
 		return message.New("plan.no_node_has_kit")
 	case fit > 0:
 		return message.New("plan.few_nodes_fit", "fit", fit, "nodes", len(matches), "reasons", reasons)
@@ -93,35 +96,52 @@ func (n *need) unfitNodes(matches []match) message.Message {
 	return message.New("plan.no_node_fits", "reasons", reasons)
 }
 
+// obstacle classifies the reasons why a machine is unfit, where that affects the explanation.
+type obstacle uint8
+
+const (
+	unclassified      obstacle = iota // any other reason, or none
+	lacksKit                          // it has no cvlab-kit at all
+	lacksPrerequisite                 // an attempt has failed there for lack of something
+	lacksOutput                       // the output of earlier attempts is on the need's home
+	unknownCapacity                   // it has not reported its cores and memory
+)
+
+// admits reports whether a machine can satisfy the need, ignoring its GPUs.
+func (n *need) admits(m *machine) bool {
+	_, why := n.unfit(m)
+	return why.IsZero()
+}
+
 // unfit returns the reason why a machine cannot satisfy the need, ignoring its GPUs.
-func (n *need) unfit(m *machine) message.Message {
+func (n *need) unfit(m *machine) (obstacle, message.Message) {
 	switch {
 	case n.node != "" && m.ID != n.nodeID:
-		return message.New("plan.node_not_requested")
+		return unclassified, message.New("plan.node_not_requested")
 	case !m.out.IsZero():
-		return m.out
+		return unclassified, m.out
 	case n.kit && !m.Kit && !m.KitProblem.IsZero():
-		return message.New("plan.node_kit_broken", "problem", m.KitProblem)
+		return unclassified, message.New("plan.node_kit_broken", "problem", m.KitProblem)
 	case n.kit && !m.Kit:
-		return message.New("plan.node_no_kit")
+		return lacksKit, message.New("plan.node_no_kit")
 	}
 	if l, lacks := n.lacks[m.ID]; lacks {
-		return message.New("plan.node_lacks", "reason", l.Reason)
+		return lacksPrerequisite, message.New("plan.node_lacks", "reason", l.Reason)
 	}
 	if why := n.lacksLibrary(m); !why.IsZero() {
-		return why
+		return unclassified, why
 	}
 	for _, key := range sortedKeys(n.where) {
 		want := n.where[key]
 		switch got, labelled := m.Labels[key]; {
 		case key == fsm.WhereGPU:
 			if !slices.ContainsFunc(m.cards, func(c *card) bool { return n.named(c) }) {
-				return message.New("plan.node_no_gpu_of_model", "model", want)
+				return unclassified, message.New("plan.node_no_gpu_of_model", "model", want)
 			}
 		case !labelled:
-			return message.New("plan.node_no_label", "label", key)
+			return unclassified, message.New("plan.node_no_label", "label", key)
 		case got != want:
-			return message.New("plan.node_other_label", "label", key, "value", got)
+			return unclassified, message.New("plan.node_other_label", "label", key, "value", got)
 		}
 	}
 	return n.tooSmall(m)

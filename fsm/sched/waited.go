@@ -77,7 +77,7 @@ func (ex *explainer) newWaitHistory(e *fsm.Experiment, a *fsm.Attempt) *waitHist
 		resources: map[*machine]fsm.Resources{},
 	}
 	for _, m := range ex.s.machines {
-		if a.On(m.ID) == nil && !h.need.unfit(m).IsZero() {
+		if a.On(m.ID) == nil && !h.need.admits(m) {
 			continue
 		}
 		if k.gpus == 0 {

@@ -2,6 +2,7 @@ package spec
 
 import (
 	"cmp"
+	"errors"
 	"strconv"
 	"strings"
 	"time"
@@ -20,11 +21,10 @@ func readCopyWithin(b *block, v *yamldoc.Value) error {
 		return message.Err("config.not_duration", "value", quoted(v))
 	}
 	d, err := units.ParseDuration(v.Text)
-	isZero := err != nil && message.Of(err).Code() == "config.not_positive"
 	switch {
 	case strings.HasPrefix(v.Text, "-") || d > maxCopyDays*24*time.Hour:
 		return message.Err("config.copy_within_out_of_range", "value", quoted(v), "max_days", maxCopyDays)
-	case err != nil && !isZero:
+	case err != nil && !errors.Is(err, units.ErrNotPositive):
 		return err
 	}
 	b.spec.CopyWithin = new(fsm.Duration(d))

@@ -250,7 +250,7 @@ func (c kitCheck) files(v *yamldoc.Value, key string) {
 // there is none.
 func refusedByKit(warnings []Problem) Problem {
 	for _, w := range warnings {
-		if code := w.Message.Code(); code == "kit.missing" || code == "kit.unknown" {
+		if CauseOf(w.Message) == CauseKitRefuses {
 			return w
 		}
 	}

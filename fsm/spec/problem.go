@@ -45,6 +45,32 @@ func (p Problem) String() string {
 	return b.String()
 }
 
+// Cause classifies the problems on which a program acts.
+type Cause int
+
+// Values of Cause. It is zero for any other problem.
+const (
+	CauseKitRefuses    Cause = iota + 1 // a component is missing or unknown
+	CauseNothingToRun                   // the config has neither a command nor an agent
+	CauseNotSearchable                  // a search has no ranges, or a trial has no values yet
+	CauseSweptUnused                    // the program does not receive a swept key
+	CauseTakenAsText                    // a value looks like a list or a number, but is text
+)
+
+var causes = message.Causes[Cause]{
+	"kit.missing":              CauseKitRefuses,
+	"kit.unknown":              CauseKitRefuses,
+	"config.nothing_to_run":    CauseNothingToRun,
+	"search.nothing_to_search": CauseNotSearchable,
+	"search.not_chosen":        CauseNotSearchable,
+	"config.swept_unused":      CauseSweptUnused,
+	"config.list_is_text":      CauseTakenAsText,
+	"config.comma_is_text":     CauseTakenAsText,
+}
+
+// CauseOf decodes the message of a problem, which is all that the API's form of it keeps.
+func CauseOf(m message.Message) Cause { return causes.Of(m) }
+
 // Error is the refusal of a submission, with all that is wrong with it. It has at least one problem.
 type Error struct {
 	Problems []Problem

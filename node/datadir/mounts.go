@@ -18,6 +18,19 @@ import (
 // Missing returns why a node must not start on dataDir yet, or the zero message if it may. mount is
 // the expected mount point, if one is configured; an empty fstab means /etc/fstab.
 func Missing(dataDir, mount, fstab string) (message.Message, error) {
+	why, err := MissingDisk(dataDir, mount, fstab)
+	if err != nil || !why.IsZero() || mount == "" {
+		return why, err
+	}
+	dir, err := fsutil.Resolve(dataDir)
+	if err != nil || Begun(dir) {
+		return message.Message{}, err
+	}
+	return message.New("start.data_absent", "dir", dir), nil
+}
+
+// MissingDisk is like Missing, but accepts a mounted disk that has no data directory yet.
+func MissingDisk(dataDir, mount, fstab string) (message.Message, error) {
 	dir, err := fsutil.Resolve(dataDir)
 	if err != nil {
 		return message.Message{}, err
@@ -29,9 +42,6 @@ func Missing(dataDir, mount, fstab string) (message.Message, error) {
 	if at := mount; at != "" {
 		if !mounted[at] {
 			return message.New("start.disk_absent", "dir", dir, "mount", at), nil
-		}
-		if !Begun(dir) {
-			return message.New("start.data_absent", "dir", dir), nil
 		}
 		return message.Message{}, nil
 	}

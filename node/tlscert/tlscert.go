@@ -184,8 +184,14 @@ func (c *Store) Alerts() []message.Message {
 	return nil
 }
 
+var alerts = message.Causes[bool]{
+	"cluster.certificate_unusable": true,
+	"cluster.certificate_ends":     true,
+	"doctor.certificate_expired":   true,
+}
+
 // IsAlert reports whether a node's alert is one of those that Alerts returns.
-func IsAlert(m message.Message) bool { return strings.Contains(m.Code(), ".certificate_") }
+func IsAlert(m message.Message) bool { return alerts.Of(m) }
 
 // Trust returns the PEM certificates that a client must trust to verify this node under any of its
 // names: the node's own certificate and the CA of the administrator's certificate.

@@ -20,6 +20,9 @@ const (
 	maxDays     = int(MaxDuration / (24 * time.Hour))
 )
 
+// ErrNotPositive is the error for a well-formed size or duration that is zero after rounding.
+var ErrNotPositive = message.Err("config.not_positive")
+
 var (
 	sizeText = lazyregexp.New(`^(?i)([0-9]{1,15}(?:\.[0-9]{1,9})?)\s*([KMGT]i?B?|B)$`)
 	// PlainNumber matches a number without a unit.
@@ -49,7 +52,7 @@ func ParseGPUMemory(s string) (uint64, error) {
 	case !ok:
 		return 0, message.Err("config.not_size", "value", usertext.Quote(s))
 	case n < 1:
-		return 0, message.Err("config.not_positive")
+		return 0, ErrNotPositive
 	case n > maxMemory:
 		return 0, message.Err("config.gpu_memory_too_large", "value", usertext.Quote(s))
 	}
@@ -117,7 +120,7 @@ func ParseDuration(s string) (time.Duration, error) {
 	case seconds > MaxDuration.Seconds():
 		return 0, message.Err("config.duration_too_long", "value", usertext.Quote(s), "max_days", maxDays)
 	case seconds < 0.001:
-		return 0, message.Err("config.not_positive")
+		return 0, ErrNotPositive
 	}
 	return time.Duration(math.Round(seconds*1000)) * time.Millisecond, nil
 }

@@ -70,7 +70,7 @@ func (m *machine) personOf(ctx context.Context, user string) (*account.Person, e
 	}
 	person, err := m.opts.Accounts(ctx, user, as)
 	switch {
-	case message.Of(err).Code() == "job.no_user_id":
+	case errors.Is(err, account.ErrNoID):
 		// The user has no account and gets an ID with their first run, so they own no file yet.
 		return &account.Person{Account: account.Account{UID: account.Nobody, GID: account.Nobody}, Home: "/nonexistent", Shell: "/bin/sh"}, nil
 	case err != nil || person == nil:

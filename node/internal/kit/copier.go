@@ -67,7 +67,9 @@ func (c *Copier) Run(ctx context.Context) error {
 func (c *Copier) due(v fsm.View, now time.Time) (batches []*fsm.Batch) {
 	lacking, first := false, true
 	for n := range v.Nodes() {
-		lacking = lacking || !n.Removed && !n.NoExec && !n.Kit && n.KitProblem.Code() != "kit.trying"
+		if state := n.KitState(); state == fsm.KitAbsent || state == fsm.KitBroken {
+			lacking = lacking || (!n.Removed && !n.NoExec)
+		}
 		first = first && (n.Removed || !n.Kit || n.ID >= c.Self)
 	}
 	if self := v.Node(c.Self); self == nil || !self.Kit || !lacking || v.Version() < fsm.Version18 {

@@ -107,6 +107,6 @@ func (k *Watcher) Describe(n, old *fsm.Node) {
 	case old != nil && old.Kit:
 		n.Kit = true
 	default:
-		n.KitProblem = message.New("kit.trying")
+		n.KitProblem = fsm.KitUnchecked()
 	}
 }

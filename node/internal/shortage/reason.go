@@ -22,7 +22,7 @@ func ParseReason(m message.Message) (class fsm.Class, why message.Message, ok bo
 			Why   message.Message `json:"why"`
 		} `json:"args"`
 	}
-	if m.Code() != Reason("", why).Code() || json.Unmarshal(m.AppendJSON(nil), &reason) != nil {
+	if !m.SameKind(Reason("", why)) || json.Unmarshal(m.AppendJSON(nil), &reason) != nil {
 		return "", why, false
 	}
 	return reason.Args.Class, reason.Args.Why, reason.Args.Class.Valid()

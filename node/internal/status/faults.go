@@ -24,7 +24,7 @@ func tellFaults(v fsm.View, now time.Time, devices []api.Device) {
 		d.Faults = append(d.Faults, d.Codes.Say(fmt.Sprintf("faults.%d", len(d.Faults)), m))
 	}
 	for n := range v.Nodes() {
-		if !n.KitProblem.IsZero() && n.KitProblem.Code() != "kit.trying" && !n.NoExec {
+		if n.KitState() == fsm.KitBroken && !n.NoExec {
 			tell(n.ID, n.KitProblem)
 		}
 	}

@@ -170,7 +170,7 @@ func (c *Client) giveUp(ctx context.Context, q call, err error, unsure bool) err
 	switch {
 	case unsure:
 		var cause any = err
-		if errors.As(err, &refusal) && refusal.Codes.Of("detail", refusal.Detail).Code() == "api.unchanged" {
+		if errors.As(err, &refusal) && refusal.Codes.Cause("detail") == api.CauseUnchanged {
 			cause = refusal.Codes.Of("detail", refusal.Detail).Recode("api.last_refusal", "reason") // an earlier try may have changed something
 		}
 		hint := message.New("api.check_and_repeat")

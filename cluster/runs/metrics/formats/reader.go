@@ -111,15 +111,10 @@ type notes struct {
 	list []Note
 }
 
-// has reports whether another note with this code would be dropped. Checking is cheaper than
-// building the note, and a column may have a million dates.
-func (n *notes) has(code string) bool {
-	return len(n.list) >= maxNotes || slices.ContainsFunc(n.list, func(x Note) bool { return x.Text.Code() == code })
-}
-
-// add records a problem in a line, once per message code.
+// add records a problem in a line, once for each kind of message.
 func (n *notes) add(line int, text message.Message) {
-	if !n.has(text.Code()) {
+	isKnown := slices.ContainsFunc(n.list, func(x Note) bool { return x.Text.SameKind(text) })
+	if !isKnown && len(n.list) < maxNotes {
 		n.list = append(n.list, Note{line, text})
 	}
 }

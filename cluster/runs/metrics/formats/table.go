@@ -34,6 +34,10 @@ type tableReader struct {
 
 	// In a long table, one column names the metric and another holds its value. -1 otherwise.
 	nameAt, valueAt int
+
+	// notedText is set after the note about a cell that is no number. A column may have a million
+	// dates, and building a note for each is slow.
+	notedText bool
 }
 
 // heldLine is a line that may be the header.
@@ -93,7 +97,8 @@ func (r *tableReader) row(sink Sink) {
 			continue
 		}
 		valid = valid && i != r.step
-		if c[0] >= '0' && c[0] <= '9' && !r.notes.has("metrics.no_number") && (l.result || l.heldOut) {
+		if c[0] >= '0' && c[0] <= '9' && !r.notedText && (l.result || l.heldOut) {
+			r.notedText = true
 			r.notes.add(r.text.n, message.New("metrics.no_number", "file", r.notes.file, "line", r.text.n, "column", clipped(l.name), "text", clipped(string(Legible(c)))))
 		}
 	}

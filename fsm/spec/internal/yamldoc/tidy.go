@@ -49,7 +49,7 @@ type tidier struct {
 
 func (t *tidier) note(text string, offset int, what message.Message) {
 	for _, n := range t.notes {
-		if n.Message.Code() == what.Code() {
+		if n.Message.SameKind(what) {
 			return
 		}
 	}

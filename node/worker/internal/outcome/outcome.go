@@ -4,6 +4,7 @@ package outcome
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"math"
 	"regexp"
@@ -64,10 +65,8 @@ func Classify(x executor.Exit, tail []byte, cancelled bool) Outcome {
 		// The same class as the leader's, who may have closed it already.
 		o.Class, o.Message = fsm.ClassNodeLost, message.Decode(x.Message)
 	case supervisor.ReasonRevoked:
-		o.Class, o.Message = fsm.ClassPreempted, message.Decode(x.Message)
-		if isOutgrown(o.Message) {
-			o.Class = fsm.ClassGPUOOM
-		}
+		o.Message = message.Decode(x.Message)
+		o.Class = cmp.Or(revocations.Of(o.Message), fsm.ClassPreempted)
 	case supervisor.ReasonTimeLimit:
 		o.Class, o.Message = fsm.ClassTimeLimit, message.Decode(x.Message)
 	case supervisor.ReasonStartFailed:
@@ -197,4 +196,5 @@ func Outgrown(used, share uint64) message.Message {
 	return message.New("job.gpu_share_outgrown", "used", gib(used, math.Ceil), "share", gib(share, math.Round))
 }
 
-func isOutgrown(why message.Message) bool { return why.Code() == Outgrown(0, 0).Code() }
+// revocations has the class of each reason for a revocation that is not a preemption.
+var revocations = message.Causes[fsm.Class]{"job.gpu_share_outgrown": fsm.ClassGPUOOM}

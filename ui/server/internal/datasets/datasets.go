@@ -4,6 +4,7 @@ package datasets
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"slices"
 	"time"
@@ -61,17 +62,17 @@ func (s *Handlers) find(r *http.Request) (*fsm.Dataset, error) {
 		name = query.Get("owner") + "/" + name
 	}
 	user := handler.CallerOf(r).User
-	d, why := s.View(r).FindDataset(user, message.Clip(name, 600))
+	d, err := s.View(r).FindDataset(user, message.Clip(name, 600))
 	if d == nil && s.CatchUpWithLeader(r.Context()) == nil { // another node may just have added it
-		d, why = s.View(r).FindDataset(user, message.Clip(name, 600))
+		d, err = s.View(r).FindDataset(user, message.Clip(name, 600))
 	}
 	switch {
 	case d != nil:
 		return d, nil
-	case why.Code() == "state.dataset_ambiguous":
-		return nil, api.NewError(http.StatusConflict, why)
+	case errors.Is(err, fsm.ErrAmbiguousDataset):
+		return nil, api.NewError(http.StatusConflict, message.Of(err))
 	}
-	return nil, api.NewError(http.StatusNotFound, why)
+	return nil, api.NewError(http.StatusNotFound, message.Of(err))
 }
 
 func isAdmin(r *http.Request) bool { return handler.CallerOf(r).Role.Allows(fsm.Admin) }

@@ -140,7 +140,7 @@ func (s *Handlers) signed(reason, by message.Message, user string, ids []uint64)
 		e := view.Experiment(id)
 		return e != nil && e.User != user
 	}
-	if reason.IsZero() || reason.Code() != "" || !slices.ContainsFunc(ids, ofOther) {
+	if reason.IsZero() || !reason.IsPlain() || !slices.ContainsFunc(ids, ofOther) {
 		return reason
 	}
 	return present.Because(by, reason)
@@ -153,7 +153,7 @@ func (s *Handlers) command(b api.BulkRequest, ids []uint64, user string) (fsm.Co
 	}
 	switch b.Action {
 	case "cancel":
-		by := message.New("state.cancelled_by", "user", user)
+		by := fsm.CancelledBy(user)
 		return &fsm.Cancel{Experiments: ids, Reason: s.signed(b.Reason, by, user, ids)}, nil
 	case "retry":
 		if b.Resume != "" && b.Resume != fsm.ResumeInPlace && b.Resume != fsm.ResumeClean {

@@ -160,7 +160,7 @@ func DecodeJSON(data []byte, v any) error {
 		return nil
 	}
 	what := message.Of(err)
-	if what.Code() == "" {
+	if what.IsPlain() {
 		what = message.Plain(message.Clip(err.Error(), 200))
 	}
 	e := api.NewError(http.StatusBadRequest, message.New("api.json_invalid", "error", what), message.New("api.see_openapi"))

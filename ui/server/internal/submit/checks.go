@@ -28,7 +28,8 @@ func question(v fsm.View, r *http.Request, made *spec.Result) error {
 // experiment is harmless and only gets warnings, unless it is clearly another tool's config.
 // Configs for a machine's own --kit-command or for shipped code cannot be checked here.
 func mistaken(v fsm.View, made *spec.Result) *api.Problem {
-	if made.Mistake.Message.IsZero() || made.Spec.Code != "" || made.Count == 1 && made.Mistake.Message.Code() == "config.nothing_to_run" {
+	isHarmless := made.Count == 1 && spec.CauseOf(made.Mistake.Message) == spec.CauseNothingToRun
+	if made.Mistake.Message.IsZero() || made.Spec.Code != "" || isHarmless {
 		return nil
 	}
 	for n := range v.Nodes() {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -26,8 +27,8 @@ func confirm(r *http.Request, made *fsm.Spec, warnings []api.Problem) error {
 // doubts returns the warnings which mean that the runs would not get the values that the user wants.
 func doubts(warnings []api.Problem) (found []api.Problem) {
 	for _, w := range warnings {
-		switch w.Codes["message"].Code() {
-		case "config.swept_unused", "config.list_is_text", "config.comma_is_text":
+		switch spec.CauseOf(w.Codes["message"]) {
+		case spec.CauseSweptUnused, spec.CauseTakenAsText:
 			found = append(found, w)
 		}
 	}

@@ -164,7 +164,7 @@ func notChosen(v fsm.View, s *fsm.Spec, f fsm.EarlierFile, refusal *api.Error) m
 	switch {
 	case isPrivateSource(v, s, f):
 		reason = message.New("files.reason_private")
-	case reason.Code() == "pick.ambiguous":
+	case refusal.Codes.Cause("detail") == api.CauseAmbiguousFile:
 		reason = reason.Recode("files.ambiguous", "pattern", "count", "experiment")
 	}
 	return message.New("files.not_chosen", "name", f.Name, "source", spec.SourceOf(f), "reason", reason, "experiment", f.Experiment)

@@ -83,7 +83,7 @@ func mayExtend(v fsm.View, e *fsm.Experiment, s *fsm.Spec) error {
 func rerunProblem(b *fsm.Batch, q spec.Request, err error) error {
 	bad, ok := errors.AsType[*spec.Error](err)
 	if !ok || b.Spec.Search == nil || !slices.ContainsFunc(bad.Problems, func(p spec.Problem) bool {
-		return p.Message.Code() == "search.nothing_to_search" || p.Message.Code() == "search.not_chosen"
+		return spec.CauseOf(p.Message) == spec.CauseNotSearchable
 	}) {
 		return handler.SpecProblem(http.StatusBadRequest, err)
 	}

@@ -70,14 +70,14 @@ func repeatInputs(v fsm.View, user string, s, old *fsm.Spec, q spec.Request, exa
 // resolveDataset returns a requested dataset with its tree. An input that has one, as in a rerun,
 // keeps it.
 func resolveDataset(v fsm.View, user string, in fsm.Input) (fsm.Input, error) {
-	d, why := v.FindDataset(user, spec.DatasetRef(in))
+	d, err := v.FindDataset(user, spec.DatasetRef(in))
 	switch {
 	case d != nil && !v.MayUseDataset(user, d):
 		return in, api.NewError(http.StatusForbidden, message.New("input.not_shared", "dataset", d.String(), "user", d.Owner))
 	case d == nil && in.Tree != "" && in.Dataset.Owner == user:
-		return in, api.NewError(http.StatusConflict, cmp.Or(v.Unavailable(in), why))
+		return in, api.NewError(http.StatusConflict, cmp.Or(v.Unavailable(in), message.Of(err)))
 	case d == nil:
-		return in, api.NewError(http.StatusNotFound, why)
+		return in, api.NewError(http.StatusNotFound, message.Of(err))
 	}
 	current := d.Input(in.Path)
 	if in.Tree == "" {

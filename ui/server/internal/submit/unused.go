@@ -16,7 +16,7 @@ func (s *Handlers) warnUnused(r *http.Request, made *fsm.Spec, warnings []api.Pr
 	made.ReadsConfig = made.Code != "" && spec.MayReadConfig(made) && s.Code.ReadsConfig(r, made.Code)
 	if made.ReadsConfig {
 		made.Unused = nil
-		warnings = slices.DeleteFunc(warnings, func(p api.Problem) bool { return p.Codes["message"].Code() == "config.swept_unused" })
+		warnings = slices.DeleteFunc(warnings, func(p api.Problem) bool { return spec.CauseOf(p.Codes["message"]) == spec.CauseSweptUnused })
 	}
 	warnings = append(warnings, api.ProblemsOf(spec.WarnUnused(spec.Hidden(made, 0)))...)
 	// Whoever writes a config has probably made the program read it, and there is no code to check.

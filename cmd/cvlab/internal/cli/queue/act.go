@@ -3,7 +3,6 @@ package queue
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -143,9 +142,8 @@ func (a change) apply(env *cli.Env, cmd *cobra.Command, s *cli.Selection, args [
 		}
 		return changed, err
 	}, a.print)(cmd, nil)
-	refusal, refused := errors.AsType[*api.Error](err)
 	switch {
-	case refused && refusal.Codes["detail"].Code() == "api.none_selected" && len(a.statuses) > 0:
+	case api.CauseOf(err) == api.CauseNoneSelected && len(a.statuses) > 0:
 		return fmt.Errorf("%w\n%s applies to runs that are %s. List yours with: cvlab queue --mine --all", err, cmd.Name(), anyOf(a.statuses))
 	case err == nil && missing:
 		return &exitcode.Error{Code: exitcode.Partial}

@@ -18,7 +18,6 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/config"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
 )
@@ -195,10 +194,10 @@ func (x *overview) readDetails(ctx context.Context, c *client.Client) {
 }
 
 // isNews reports whether an experiment's end is news to its owner. It is not if the owner cancelled
-// it. A reason written by the user has no message code.
+// it.
 func isNews(e api.Experiment) bool {
-	reason, coded := e.Codes["message"]
-	return e.EndedAt != nil && (e.Status != fsm.Cancelled || coded && reason != message.New("state.cancelled_by", "user", e.User))
+	isKnown := e.Status == fsm.Cancelled && fsm.CancelCauseOf(e.Codes["message"], e.User).KnownToOwner()
+	return e.EndedAt != nil && !isKnown
 }
 
 // lineOf returns a key that all experiments of a sweep share.

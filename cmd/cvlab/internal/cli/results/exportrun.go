@@ -308,7 +308,7 @@ func (r *exporting) fetchPart(ctx context.Context, p api.ExportedPart) error {
 			_ = r.note(p.Path(f.Path), &api.Error{Status: status})
 		}
 		// Without a copy, the listing of an offline machine's run is empty but for a note.
-		if page.Codes.Of("note", page.Note).Code() == "api.files_not_copied" {
+		if page.Codes.Cause("note") == api.CauseFilesNotCopied {
 			_ = r.note(p.Path("."), &api.Error{Status: http.StatusServiceUnavailable})
 		}
 		q.Cursor = page.Next

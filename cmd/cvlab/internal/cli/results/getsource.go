@@ -116,10 +116,9 @@ func (d download) getPath(ctx context.Context, ios *term.IO, c *client.Client, w
 		return d.notFound(ctx, c, wanted)
 	}
 	found, err := c.Locate(ctx, fmt.Sprintf("%d/%s", d.query.ID, wanted))
-	if refusal, ok := errors.AsType[*api.Error](err); ok {
-		if code := refusal.Codes["detail"].Code(); code == "pick.ambiguous" || code == "files.checkpoint_deleted" {
-			return err
-		}
+	switch api.CauseOf(err) {
+	case api.CauseAmbiguousFile, api.CauseCheckpointDeleted:
+		return err
 	}
 	if found.Path != "" {
 		if err := d.get(ctx, ios, c, found.Path); !errors.Is(err, errNoSuchFile) {

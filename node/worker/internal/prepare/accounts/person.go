@@ -123,7 +123,7 @@ func (a *Hook) Find(ctx context.Context, name string) (*account.Person, error) {
 // and home, and access to the GPUs.
 func (a *Hook) withoutAccount(ctx context.Context, name string, id uint32) (*account.Person, error) {
 	if id == 0 {
-		return nil, message.Err("job.no_user_id", "user", name)
+		return nil, message.Err("job.no_user_id", "user", name).Because(account.ErrNoID)
 	}
 	other, err := account.HasID(ctx, id)
 	if err != nil {
