@@ -7,16 +7,16 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// An audit message that datasetAudits lacks would reveal the name of a private dataset.
+// A message that datasetAudits lacks would show everyone the name of a private dataset.
 func TestEveryDatasetAuditIsRecognized(t *testing.T) {
-	templates, err := message.Source(message.English)
+	catalog, err := message.Source(message.English)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for code, text := range templates {
+	for code, text := range catalog {
 		namesDataset := strings.HasPrefix(code, "state.audit_") && strings.Contains(text, "{dataset}")
-		if got := datasetAudits.Of(message.New(code)); got != namesDataset {
-			t.Errorf("datasetAudits has %v for %s: %q", got, code, text)
+		if namesDataset != datasetAudits[code] {
+			t.Errorf("%s: names a dataset is %t, but datasetAudits has %t", code, namesDataset, datasetAudits[code])
 		}
 	}
 }

@@ -18,8 +18,7 @@ const (
 	CauseFilesNotCopied                     // a listing is empty because the only copy is offline
 	CauseSettingsFilled                     // the warning repeats Added.Filled for older clients
 	CauseOutOfContact                       // the machine of a running experiment has stopped reporting
-	CauseDrainedNow                         // a drain also stops the running experiments
-	CauseCertificate                        // the certificate of a machine is unusable, or expires soon
+	CauseCertificate                        // the certificate of a machine is unusable, has expired or expires soon
 )
 
 var causes = message.Causes[Cause]{
@@ -32,7 +31,6 @@ var causes = message.Causes[Cause]{
 	"api.machine_silent":           CauseOutOfContact,
 	"api.machine_silent_lease":     CauseOutOfContact,
 	"api.frozen_presumed":          CauseOutOfContact,
-	"api.drained_now":              CauseDrainedNow,
 	"cluster.certificate_unusable": CauseCertificate,
 	"cluster.certificate_ends":     CauseCertificate,
 }

@@ -19,7 +19,7 @@ func (c *Codes) Say(field string, m message.Message) string {
 
 // Set records the message of a field.
 func (c *Codes) Set(field string, m message.Message) {
-	if m.Code() == "" {
+	if m.IsPlain() {
 		return
 	}
 	if *c == nil {

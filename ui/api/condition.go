@@ -112,8 +112,7 @@ func (e *Experiment) ListConditions() Conditions {
 		x.Slow = e.Progress.Slow
 	}
 	list := x.ListConditions()
-	switch e.Codes["reason"].Code() {
-	case "api.machine_silent", "api.machine_silent_lease", "api.frozen_presumed":
+	if e.Codes.Cause("reason") == CauseOutOfContact {
 		list = slices.Insert(list, 0, Condition{Type: ConditionUnreachable, Severity: SeverityError, Message: e.Reason})
 	}
 	return list

@@ -14,7 +14,7 @@ func (s *Presenter) WithCancellation(e *fsm.Experiment, attempt message.Message)
 	if !cancelled || a == nil || e.Message.IsZero() || e.Message == a.Message || e.StoppedEarly() {
 		return attempt
 	}
-	byOwner := e.Message == message.New("state.cancelled_by", "user", e.User)
+	byOwner := e.CancelCause() == fsm.CancelByOwner
 	if byOwner && (a.Open() || a.Class == fsm.ClassCancelled) {
 		return attempt
 	}

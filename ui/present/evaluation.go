@@ -9,7 +9,6 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/runs/saves"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/message"
 )
 
 // Evaluated returns the training that e evaluates, or nil. An evaluation takes files of one
@@ -74,15 +73,5 @@ func (s *Presenter) evaluationInputs(e *fsm.Experiment) []fsm.Param {
 
 // checkpointName names a file as it was requested, since the best epoch differs between seeds.
 func checkpointName(f fsm.EarlierFile) string {
-	name := path.Base(f.Path)
-	f.Reason.Rewrite(func(m message.Message) message.Message {
-		switch strings.TrimPrefix(m.Code(), "pick.") {
-		case "named_last", "highest_number":
-			name = "last"
-		case "named_best", "trainer", "only_checkpoint", "at_end", "at_epoch", "at_equal", "at_step":
-			name = "best"
-		}
-		return m
-	})
-	return name
+	return cmp.Or(string(f.Criterion()), path.Base(f.Path))
 }

@@ -64,6 +64,9 @@ func Transfers(in sched.Input, ids []uint64) map[uint64]api.Transfer {
 // IsCopying reports whether a wait reason means that Transfers has an entry for the experiment.
 func IsCopying(reason message.Message) bool { return sched.IsCopying(reason) }
 
+// IsStalled reports whether a wait reason means that a machine makes no progress in starting it.
+func IsStalled(reason message.Message) bool { return sched.DelayOf(reason) == sched.DelayStalled }
+
 func transfer(c sched.Copying) api.Transfer {
 	t := api.Transfer{Nodes: c.Nodes, TransferProgress: api.NewTransferProgress(c.Done, c.Total, c.Rate)}
 	t.What, t.Left = t.Codes.Say("what", c.What), new(c.Left.Seconds())

@@ -54,7 +54,7 @@ func New(v fsm.View) *Presenter {
 // text returns the English text of a message. It is cached because many experiments share the same
 // message.
 func (s *Presenter) text(m message.Message) string {
-	if m.Code() == "" {
+	if m.IsPlain() {
 		return m.String()
 	}
 	text, known := s.texts[m]

@@ -234,8 +234,7 @@ func (w writer) storage(x *Event, h fsm.Happening) {
 	}
 	x.Title, x.Reason, x.URL = w.say(title, "node", x.Machine), h.Detail.In(w.language), w.page("/storage")
 	x.Text = x.Reason
-	// Machines name the cause of a short disk and its remedy, unless they run an older release.
-	if h.Problem != fsm.StorageShort || h.Detail.Code() == "storage.short" {
+	if !h.NamesRemedy() {
 		x.Text += "\n" + w.say(fix, "node", x.Machine)
 	}
 }

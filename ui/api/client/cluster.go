@@ -97,7 +97,7 @@ var ErrOldServer = message.Err("api.drain_now_unsupported")
 // resume elsewhere.
 func (c *Client) DrainNow(ctx context.Context, node string) error {
 	said, err := answer[api.MessageAnswer](ctx, c, call{method: http.MethodPost, path: nodePath(node, "/drain"), body: api.DrainBody{Now: true}})
-	// Older servers ignore the unknown option.
+	// Older servers ignore the unknown option. The first release obeys it, but sends no codes.
 	if err == nil && !strings.Contains(said.Message, "stopped") {
 		return ErrOldServer
 	}

@@ -348,7 +348,7 @@ func (i *installation) checkDisk() error {
 		o.DataMount = systemd.InstalledMount(i.Path)
 	}
 	why, err := node.MissingDisk(o)
-	if err != nil || why.IsZero() || why.Code() == "start.data_absent" { // the disk is there, and new
+	if err != nil || why.IsZero() {
 		return err
 	}
 	return &exitcode.Error{Code: exitcode.Failed, Err: errors.New(why.String())}

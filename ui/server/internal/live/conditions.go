@@ -154,7 +154,7 @@ func (s *Status) Sentence(ctx context.Context, presenter *present.Presenter, e *
 		return present.Standing(presenter.Outcome(a), found.why, found.frozen != nil)
 	}
 	if a.State == fsm.AttemptAssigned {
-		if why := s.machines.Reasons(ctx, []uint64{e.ID})[e.ID]; why.Code() == "plan.stalled" {
+		if why := s.machines.Reasons(ctx, []uint64{e.ID})[e.ID]; present.IsStalled(why) {
 			return present.Standing(presenter.Outcome(a), why, false)
 		}
 	}

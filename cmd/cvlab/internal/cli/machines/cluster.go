@@ -277,7 +277,7 @@ type clusterReport struct {
 func certificateWarnings(devices []api.Device) (list []string) {
 	for _, d := range devices {
 		for i, text := range d.Warnings {
-			if strings.HasPrefix(d.Codes.Of(fmt.Sprint("warnings.", i), text).Code(), "cluster.certificate_") {
+			if d.Codes.Cause(fmt.Sprint("warnings.", i)) == api.CauseCertificate {
 				list = append(list, d.Name+": "+text)
 			}
 		}

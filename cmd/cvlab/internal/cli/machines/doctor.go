@@ -5,11 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
-	"net/netip"
-	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,13 +14,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/deveronica/cvlab/cluster/membership"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/config"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/local"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
-	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
@@ -146,7 +141,7 @@ func otherNode(ctx context.Context, env *cli.Env, s config.Settings) string {
 	return ""
 }
 
-// freePorts looks whether a node could take its ports.
+// freePorts checks that no other program uses the ports of a node.
 func freePorts(s config.Settings) []local.Finding {
 	f := local.Finding{Check: "ports", OK: true, Detail: "available"}
 	for _, x := range []struct{ flag, addr string }{{"http", cmp.Or(s.Node.HTTP, ":8000")}, {"mesh", cmp.Or(s.Node.Mesh, ":8001")}, {"gossip", cmp.Or(s.Node.Gossip, ":8002")}} {
@@ -162,7 +157,8 @@ func freePorts(s config.Settings) []local.Finding {
 	return []local.Finding{f}
 }
 
-// reachPeer tries what joining needs. The ports beside the one of the mesh are known only where they are the usual ones.
+// reachPeer connects to the ports that joining needs. It knows the peer's other ports only if the
+// given one is a default.
 func reachPeer(ctx context.Context, ios *term.IO, peer string) []local.Finding {
 	addr, err := api.PeerAddress(peer)
 	if err != nil {
@@ -189,24 +185,7 @@ func reachPeer(ctx context.Context, ios *term.IO, peer string) []local.Finding {
 	return found
 }
 
-// remedy says what to do about a port that does not answer: a machine that refuses has no node, one that is silent a firewall.
-func remedy(ios *term.IO, err error, host, port, proto string) string {
-	var lookup *net.DNSError
-	switch {
-	case errors.As(err, &lookup):
-		return "Check the host name, or use the IP address"
-	case strings.Contains(err.Error(), "refused"):
-		return ios.Text("cli.doctor_start")
-	case strings.Contains(err.Error(), "network is unreachable"):
-		return "No route to the host. Check with: ip route get " + strings.Trim(host, "[]")
-	}
-	return fmt.Sprintf("On %s: %s", host, membership.OpenPorts(port+"/"+proto))
-}
-
-// maxSkew is between two clocks from which on times in tables and logs mislead; nothing that is decided rests on clocks.
-const maxSkew = 2 * time.Second
-
-// examineCluster has each member try all others.
+// examineCluster checks the cluster's health, and has each member connect to all others.
 func examineCluster(ctx context.Context, env *cli.Env) []local.Finding {
 	asked := local.Finding{Check: "cluster"}
 	o, err := env.ClientOptions()
@@ -224,40 +203,23 @@ func examineCluster(ctx context.Context, env *cli.Env) []local.Finding {
 	}
 	checked := checkMachines(ctx, env.IO, c)
 	found := []local.Finding{judgeCluster(env.IO, s, checked)}
-	if devices, err := c.Devices(ctx); err == nil { // else the members below say what is wrong
+	if devices, err := c.Devices(ctx); err == nil { // otherwise the members below report the problem
 		found = append(found, faulty(devices, checked)...)
 	}
-	// Where the cluster itself knows whose clock is wrong, it may be that of the machine which asks.
-	named := slices.ContainsFunc(s.Nodes, func(n api.ClusterNode) bool { return n.ClockAhead != 0 })
+	// If the cluster knows whose clock is wrong, this machine's clock may be that one.
+	knowsWrongClock := slices.ContainsFunc(s.Nodes, func(n api.ClusterNode) bool { return n.ClockAhead != 0 })
+	var members []memberFinding
 	for _, n := range s.Nodes {
 		o.URL, o.Fingerprint = "https://"+n.HTTP, n.ID
-		found = append(found, examineMember(ctx, env.IO, o, n, !named)...)
+		members = append(members, examineMember(ctx, env.IO, o, n, !knowsWrongClock)...)
 	}
 	if env.Wording() == message.English { // pipes and JSON keep the released findings
-		found = mergeOffline(found, s.Nodes)
+		members = mergeOffline(members, s.Nodes)
+	}
+	for _, f := range members {
+		found = append(found, f.Finding)
 	}
 	return append(found, checked...)
-}
-
-// mergeOffline leaves one finding for an offline machine that does not respond here either. It is
-// more often off than behind a firewall, and each other machine would report all of its ports.
-func mergeOffline(found []local.Finding, nodes []api.ClusterNode) []local.Finding {
-	for _, n := range nodes {
-		// remedy suggests opening a port only if nothing responded.
-		silent := slices.IndexFunc(found, func(f local.Finding) bool {
-			return f.Check == n.Name && strings.HasPrefix(f.Fix, "On "+n.Name+": ")
-		})
-		if n.State != "dead" || silent < 0 {
-			continue
-		}
-		f := &found[silent]
-		f.Detail = "offline: " + f.Detail
-		f.Fix = fmt.Sprintf("Check that %s is powered on and connected. If it is, open this port and run cvlab doctor again.\n%s", n.Name, f.Fix)
-		found = slices.DeleteFunc(found, func(f local.Finding) bool {
-			return strings.HasPrefix(f.Detail, "cannot reach "+n.Name+" at ")
-		})
-	}
-	return found
 }
 
 // checkMachines has the cluster run a test job on each machine.
@@ -284,7 +246,7 @@ func reported(found []local.Finding, problem string) bool {
 	return slices.ContainsFunc(found, func(f local.Finding) bool { return (!f.OK || f.Warning) && strings.Contains(problem, f.Detail) })
 }
 
-// faulty returns what keeps work from the machines, unless it is among the checked findings.
+// faulty returns the faults that keep runs off a machine, except those among the checked findings.
 func faulty(devices []api.Device, checked []local.Finding) []local.Finding {
 	var found []local.Finding
 	for _, d := range devices {
@@ -297,6 +259,7 @@ func faulty(devices []api.Device, checked []local.Finding) []local.Finding {
 	return found
 }
 
+// judgeCluster sums up the cluster's health, without the advice that the checked findings repeat.
 func judgeCluster(ios *term.IO, s api.ClusterStatus, checked []local.Finding) local.Finding {
 	s.Advice = slices.DeleteFunc(slices.Clone(s.Advice), func(advice string) bool { return reported(checked, advice) })
 	f := local.Finding{Check: "cluster", OK: s.Health == api.Healthy && len(s.Problems) == 0, Detail: fmt.Sprintf("%s, %s, %s", s.Name, term.Count(len(s.Nodes), "machine"), s.Health)}
@@ -304,7 +267,7 @@ func judgeCluster(ios *term.IO, s api.ClusterStatus, checked []local.Finding) lo
 		f.Detail = strings.Join(append([]string{cmp.Or(s.Trouble, f.Detail)}, s.Problems...), "; ")
 		f.Fix = ios.Text("cli.doctor_see_offline")
 	}
-	if len(s.Advice) > 0 { // all well: what would stop it; else: what leads out
+	if len(s.Advice) > 0 { // a healthy cluster may have advice too
 		f.Fix = strings.Join(s.Advice, "; ")
 	}
 	names := map[string]bool{}
@@ -315,133 +278,4 @@ func judgeCluster(ios *term.IO, s api.ClusterStatus, checked []local.Finding) lo
 		names[n.Name] = true
 	}
 	return f
-}
-
-// examineMember asks one member how it reaches the others, what its clock says if that is to be compared with this machine's, and for an
-// answer of many full packets.
-func examineMember(ctx context.Context, ios *term.IO, o client.Options, n api.ClusterNode, compare bool) []local.Finding {
-	f := local.Finding{Check: n.Name}
-	o.Fallback = nil // another machine's response says nothing about this one
-	c, err := client.New(o)
-	var r api.Reach
-	began := time.Now()
-	if err == nil {
-		r, err = c.Reach(ctx)
-	}
-	// The token of a machine that has just joined is valid on the others about a second later.
-	for try := 0; try < 3 && isUnauthorized(err) && backoff.Sleep(ctx, time.Second) == nil; try++ {
-		began = time.Now()
-		r, err = c.Reach(ctx)
-	}
-	if refusal, ok := errors.AsType[*api.Error](err); ok {
-		f.Detail, f.Fix = refusal.Detail, refusal.Hint
-		return []local.Finding{f}
-	}
-	if err != nil {
-		_, port, _ := net.SplitHostPort(n.HTTP)
-		f.Detail, f.Fix = err.Error(), remedy(ios, err, n.Name, port, "tcp")
-		return []local.Finding{f}
-	}
-	var found []local.Finding
-	for _, to := range r.To {
-		found = append(found, unreached(ios, n.Name, to)...)
-		found = append(found, unreachedRanks(ios, n, to)...)
-	}
-	// It was asked between the two moments; what it did meanwhile took up to seconds, so only the overlap counts.
-	skew := max(time.Until(r.Now), began.Sub(r.Now), 0)
-	if n.ClockAhead != 0 {
-		off := time.Duration(n.ClockAhead * float64(time.Second))
-		found = append(found, local.Finding{Check: n.Name, Detail: fmt.Sprintf("clock is %s %s most other machines", term.Duration(off.Abs()), map[bool]string{true: "ahead of", false: "behind"}[off > 0]), Fix: "On that machine: sudo timedatectl set-ntp true"})
-	} else if compare && skew > maxSkew {
-		found = append(found, local.Finding{Check: n.Name, Detail: fmt.Sprintf("clock differs from this machine's by %s", term.Duration(skew)), Fix: "On both machines: sudo timedatectl set-ntp true"})
-	}
-	if err := large(ctx, c); err != nil {
-		found = append(found, local.Finding{Check: n.Name, Detail: fmt.Sprintf("small responses arrive, but large ones do not: %v", err),
-			Fix: "The network drops full-size packets. On both machines: sudo ip link set dev INTERFACE mtu 1400"})
-	}
-	if len(found) == 0 {
-		f.OK, f.Detail = true, "reaches all other machines over TCP and UDP; clock is in sync"
-		if len(r.To) == 0 {
-			f.Detail = "reachable; clock is in sync"
-		}
-		return []local.Finding{f}
-	}
-	return found
-}
-
-func isUnauthorized(err error) bool {
-	rejected, ok := errors.AsType[*api.Error](err)
-	return ok && rejected.Status == http.StatusUnauthorized
-}
-
-func unreached(ios *term.IO, from string, to api.ReachTo) []local.Finding {
-	if refused := "refused"; strings.Contains(to.Mesh, refused) && strings.Contains(to.Gossip, refused) {
-		return []local.Finding{{Check: from, Detail: ios.Text("cli.doctor_not_running", "node", to.Name), Fix: ios.Text("cli.doctor_start")}}
-	}
-	if to.From != "" {
-		host, _, _ := net.SplitHostPort(to.MeshPort)
-		return []local.Finding{{Check: from, Detail: fmt.Sprintf("%s has moved to %s, but the cluster still knows it as %s", to.Name, to.From, host),
-			Fix: ios.Text("cli.doctor_old_address", "node", to.Name)}}
-	}
-	var found []local.Finding
-	for _, x := range []struct{ why, addr, proto string }{{to.Mesh, to.MeshPort, "tcp"}, {to.Gossip, to.GossipPort, "tcp"}, {to.UDP, to.GossipPort, "udp"}} {
-		if x.why != "" {
-			_, port, _ := net.SplitHostPort(x.addr)
-			found = append(found, local.Finding{Check: from, Detail: fmt.Sprintf("cannot reach %s at %s/%s: %s", to.Name, x.addr, x.proto, x.why),
-				Fix: remedy(ios, errors.New(x.why), to.Name, port, x.proto)})
-		}
-	}
-	return found
-}
-
-// large fetches an answer that needs packets of full size.
-func large(ctx context.Context, c *client.Client) error {
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
-	text, err := c.Description(ctx)
-	if err != nil {
-		return err
-	}
-	defer text.Close()
-	_, err = io.Copy(io.Discard, text)
-	return err
-}
-
-// unreachedRanks says that experiments on both machines at once would wait for each other in vain.
-func unreachedRanks(ios *term.IO, from api.ClusterNode, to api.ReachTo) []local.Finding {
-	if to.Ranks == "" {
-		return nil
-	}
-	there, _, _ := net.SplitHostPort(to.MeshPort)
-	here, _, _ := net.SplitHostPort(from.HTTP)
-	_, err := exec.LookPath("firewall-cmd")
-	return []local.Finding{{
-		Check:  from.Name,
-		Detail: fmt.Sprintf("cannot reach %s at %s/tcp: %s", to.Name, to.RankPorts, ios.Text("cli.doctor_cannot_span")),
-		Fix:    fmt.Sprintf("On %s: %s", to.Name, openRanks(err == nil, to.RankPorts, sharedNetwork(here, there))),
-	}}
-}
-
-// sharedNetwork gives the usual network of 256 addresses that both machines are in, or the address of the first alone.
-func sharedNetwork(a, b string) string {
-	x, err1 := netip.ParseAddr(a)
-	y, err2 := netip.ParseAddr(b)
-	if err1 == nil && err2 == nil && x.Is4() {
-		if near := netip.PrefixFrom(x, 24).Masked(); near.Contains(y) {
-			return near.String()
-		}
-	}
-	return a
-}
-
-// openRanks gives the command that opens a range of ports to one network only: what training programs listen at asks nobody for a password.
-func openRanks(firewalld bool, ports, source string) string {
-	if firewalld {
-		family := "ipv4"
-		if strings.Contains(source, ":") {
-			family = "ipv6"
-		}
-		return fmt.Sprintf(`sudo firewall-cmd --permanent --add-rich-rule='rule family=%s source address=%s port port=%s protocol=tcp accept' && sudo firewall-cmd --reload`, family, source, ports)
-	}
-	return fmt.Sprintf("sudo ufw allow proto tcp from %s to any port %s", source, strings.Replace(ports, "-", ":", 1))
 }

@@ -25,7 +25,7 @@ func TestOnlyTerminalsGetTheCurrentWordsOfFindings(t *testing.T) {
 	report := func(ios *term.IO) {
 		// The machine's name and the error are not cvlab's words.
 		stopped := unreached(ios, "gpu1", api.ReachTo{Name: "node", Mesh: "refused", Gossip: "refused"})
-		printFinding(ios, stopped[0])
+		printFinding(ios, stopped[0].Finding)
 		printFinding(ios, local.Finding{Check: checkTestRun, Detail: "no test job.sh"})
 	}
 	var pipe bytes.Buffer
@@ -65,15 +65,15 @@ func TestClosedWaysAreNamed(t *testing.T) {
 }
 
 func TestOfflineMachineIsReportedOnce(t *testing.T) {
-	blocked := func(from, to string) []local.Finding {
+	blocked := func(from, to string) []memberFinding {
 		return unreached(piped, from, api.ReachTo{Name: to, MeshPort: "10.0.0.2:8001", GossipPort: "10.0.0.2:8002", Mesh: "timeout", UDP: "timeout"})
 	}
-	failed := func(cause string) []local.Finding {
-		return []local.Finding{{Check: "gpu2", Detail: cause, Fix: remedy(piped, errors.New(cause), "gpu2", "8000", "tcp")}}
+	failed := func(cause string) []memberFinding {
+		return []memberFinding{unanswered(piped, api.ClusterNode{Name: "gpu2", HTTP: "10.0.0.2:8000"}, errors.New(cause))}
 	}
 	for _, c := range []struct {
 		name, state string
-		own         []local.Finding
+		own         []memberFinding
 		merged      bool
 	}{
 		{"powered off", "dead", failed("i/o timeout"), true},

@@ -90,7 +90,7 @@ func (p *report) notes(notes []string) {
 // warn prints the warnings that are new.
 func (p *report) warn(warnings []api.Problem) {
 	for _, w := range warnings {
-		if w.Codes["message"].Code() != "kit.filled" && !slices.Contains(p.warned, w.String()) {
+		if w.Codes.Cause("message") != api.CauseSettingsFilled && !slices.Contains(p.warned, w.String()) {
 			p.warned = append(p.warned, w.String())
 			display.PrintWarnings(p.ios, []api.Problem{w})
 		}
