@@ -33,6 +33,7 @@ var causes = message.Causes[Cause]{
 	"api.frozen_presumed":          CauseOutOfContact,
 	"cluster.certificate_unusable": CauseCertificate,
 	"cluster.certificate_ends":     CauseCertificate,
+	"doctor.certificate_expired":   CauseCertificate,
 }
 
 // Cause decodes the message of a field.
