@@ -62,15 +62,6 @@ func (p *Project) setDefaults(user string, onResume, environment *string) {
 	}
 }
 
-// Goal says which values of a metric are better.
-type Goal string
-
-// The goals.
-const (
-	Min Goal = "min"
-	Max Goal = "max"
-)
-
 // SetProject changes what people say of a project; nil means unchanged.
 type SetProject struct {
 	Name   string    `json:"name"`

@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"cmp"
-	"math"
 	"slices"
 
 	"github.com/deveronica/cvlab/fsm/message"
@@ -150,12 +149,4 @@ func (e *Experiment) Score(metric string, goal Goal) float64 {
 		}
 	}
 	return r.Value
-}
-
-// Better reports whether a is a better value than b. Any number is better than NaN.
-func (g Goal) Better(a, b float64) bool {
-	if math.IsNaN(b) {
-		return !math.IsNaN(a)
-	}
-	return g == Min && a < b || g != Min && a > b
 }

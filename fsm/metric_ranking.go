@@ -3,6 +3,8 @@ package fsm
 import (
 	"maps"
 	"slices"
+
+	"github.com/deveronica/cvlab/fsm/metricname"
 )
 
 // This file guesses the goal of a run, a search and a project. apply must not use it.
@@ -70,10 +72,10 @@ func (r *Results) refutes(name string, p Pattern) bool {
 	return r != nil && slices.ContainsFunc(r.Metrics, func(m Metric) bool { return m.Name == name && m.refutes(p) })
 }
 
-// IsFallback is like the function IsFallback, but also considers the metric's values. r may be nil.
+// IsFallback is like metricname.IsFallback, but also considers the metric's values. r may be nil.
 func (r *Results) IsFallback(metric string) bool {
 	m := r.Find(metric)
-	return m != nil && m.Pattern == PerBatch || IsFallback(metric, r.Names())
+	return m != nil && m.Pattern == PerBatch || metricname.IsFallback(metric, r.Names())
 }
 
 func candidatesOf(runs []*Results) map[string]candidate {
@@ -101,13 +103,13 @@ func guess(runs []*Results, goal Goal, refuted func(name string, p Pattern) bool
 	names := slices.Sorted(maps.Keys(all))
 	eligible, most := map[string]bool{}, 0
 	for _, name := range names {
-		if own := GuessGoal(name); own != "" && (goal == "" || own == goal) {
+		if own := metricname.GuessGoal(name); own != "" && (goal == "" || own == goal) {
 			eligible[name], most = true, max(most, all[name].measured)
 		}
 	}
 	next := func() (string, Goal) {
 		// A metric that only a few runs have would leave all the others unranked.
-		return GuessMetricAmong(names, func(name string) bool { return eligible[name] && 4*all[name].measured >= most })
+		return metricname.GuessMainAmong(names, func(name string) bool { return eligible[name] && 4*all[name].measured >= most })
 	}
 	var r Ranking
 	r.Metric, r.Goal = next()
@@ -123,11 +125,11 @@ func guess(runs []*Results, goal Goal, refuted func(name string, p Pattern) bool
 		r.Metric, r.Goal = next()
 	}
 	perBatch := all[byName.Metric].pattern == PerBatch
-	if r.Metric == "" || perBatch && IsFallback(r.Metric, names) {
+	if r.Metric == "" || perBatch && metricname.IsFallback(r.Metric, names) {
 		r = byName
 	}
 	r.Guessed = r.Metric != ""
-	r.Fallback = r.Guessed && (all[r.Metric].pattern == PerBatch || IsFallback(r.Metric, names))
+	r.Fallback = r.Guessed && (all[r.Metric].pattern == PerBatch || metricname.IsFallback(r.Metric, names))
 	return r
 }
 

@@ -3,6 +3,8 @@ package fsm
 import (
 	"math"
 	"slices"
+
+	"github.com/deveronica/cvlab/fsm/metricname"
 )
 
 // Row holds a run's metrics at the step where Metric is best according to Goal.
@@ -78,7 +80,7 @@ func (r *Results) DivergedLoss() *Metric {
 	finite := false
 	for i := range r.Metrics {
 		switch m := &r.Metrics[i]; {
-		case !isLoss(nameWords(m.Name)):
+		case !metricname.IsLoss(m.Name):
 		case m.Diverged == nil:
 			finite = true
 		case m.Measured():

@@ -8,6 +8,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/metricname"
 	"github.com/deveronica/cvlab/fsm/spec/internal/yamldoc"
 )
 
@@ -140,7 +141,7 @@ func (b *searchBlock) complete(r *report) {
 		r.add(at(b.pair.Val.Get(key).Key, Problem{Key: searchPath + "." + key, Message: what, Hint: hint}))
 	}
 	if s.Metric != "" && s.Goal == "" {
-		s.Goal = fsm.GuessGoal(s.Metric)
+		s.Goal = metricname.GuessGoal(s.Metric)
 		if s.Goal == "" {
 			wrong("metric", message.New("search.goal_unknown", "metric", s.Metric), message.New("search.hint_goal"))
 		}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/metricname"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -77,7 +78,7 @@ func RankingFor(experiments []*fsm.Experiment, ofProject *api.Ranking) *api.Rank
 	}
 	guess, names := GuessRanking(experiments), slices.Collect(maps.Keys(Reported(experiments)))
 	validates := func(r *api.Ranking) bool {
-		return r != nil && fsm.SplitOf(fsm.MatchMetric(r.Metric, names), names) == fsm.SplitValidation
+		return r != nil && metricname.SplitOf(metricname.Match(r.Metric, names), names) == fsm.SplitValidation
 	}
 	if applies && (validates(ofProject) || !validates(guess)) {
 		return ofProject

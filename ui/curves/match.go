@@ -8,6 +8,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs/metrics"
 	"github.com/deveronica/cvlab/cluster/runs/metrics/formats"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/metricname"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -115,7 +116,7 @@ func (m *matcher) end(s *metrics.Series) formats.Point {
 func (m *matcher) match(s *metrics.Series, split fsm.Split) (formats.Point, bool) {
 	// A running value, such as the training loss, is logged at its own interval. Any other value is
 	// the outcome of one evaluation.
-	running := split == fsm.SplitTrain || split == fsm.SplitUnknown && (fsm.IsLoss(s.Key) || fsm.GuessGoal(s.Key) == "")
+	running := split == fsm.SplitTrain || split == fsm.SplitUnknown && (metricname.IsLoss(s.Key) || metricname.GuessGoal(s.Key) == "")
 	end, step := m.end(s), m.best.Step
 	if !m.sharesSteps(s, end) {
 		epoch := m.best.Epoch

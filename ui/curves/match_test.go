@@ -10,6 +10,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/runs/metrics"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/metricname"
 )
 
 // runWith returns a finished run that has one file.
@@ -45,7 +46,7 @@ func TestRowOfAFileWithTwoCounters(t *testing.T) {
 	for i := range all {
 		names = append(names, all[i].Key)
 	}
-	row, err := readRow(run, all, fsm.Splits(names), Goal{"mIoU", fsm.Max})
+	row, err := readRow(run, all, metricname.Splits(names), Goal{"mIoU", fsm.Max})
 	if err != nil || row == nil {
 		t.Fatalf("row %v, error %v", row, err)
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/runs/metrics"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/metricname"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -175,7 +176,7 @@ func bestOf(all []api.MetricSeries, of Goal) float64 {
 func (r *ResultRow) addFinal(all []api.MetricSeries) {
 	keys := Keys(all)
 	goal := &all[slices.Index(keys, r.Metric)]
-	for i, split := range fsm.Splits(keys) {
+	for i, split := range metricname.Splits(keys) {
 		s := &all[i]
 		if _, has := r.Values[s.Key]; has || split != fsm.SplitTest || s.Count-s.Gaps != 1 || !finite(float64(s.Last)) {
 			continue

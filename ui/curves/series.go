@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/deveronica/cvlab/cluster/runs/metrics"
-	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/metricname"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -37,7 +37,7 @@ func ReadSeries(run *metrics.Run, q MetricsRequest) (Curves, error) {
 			names[i] = all[i].Key
 		}
 	}
-	splits := fsm.Splits(names)
+	splits := metricname.Splits(names)
 	for _, of := range q.Rows {
 		row, err := readRow(run, all, splits, of)
 		if row != nil && err == nil && q.Peaks {

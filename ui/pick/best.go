@@ -15,6 +15,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs/saves"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/metricname"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/curves"
 )
@@ -215,7 +216,7 @@ func peakOf(row *curves.ResultRow, series []api.MetricSeries, attempts int) *pea
 	}
 	// What the output has before its first epoch does not show how it counts them.
 	trainsNext := func(s api.MetricSeries) bool {
-		isTraining := fsm.IsLoss(s.Key) && !fsm.SplitOf(s.Key, nil).HeldOut()
+		isTraining := metricname.IsLoss(s.Key) && !metricname.SplitOf(s.Key, nil).HeldOut()
 		return isTraining && math.Ceil(float64(s.FirstStep)) == first+1
 	}
 	if series[i].File == api.OutputFile && slices.ContainsFunc(series, trainsNext) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/runs/saves"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/metricname"
 )
 
 // Evaluated returns the training that e evaluates, or nil. An evaluation takes files of one
@@ -44,7 +45,7 @@ func (s *Presenter) IsEvaluation(e *fsm.Experiment) bool {
 // trains reports whether results have a learning curve, as those of a fine-tuning do.
 func trains(r *fsm.Results) bool {
 	return slices.ContainsFunc(r.Metrics, func(m fsm.Metric) bool {
-		split := fsm.SplitOf(m.Name, nil)
+		split := metricname.SplitOf(m.Name, nil)
 		ofTraining := r.Epoch > 1 || split == fsm.SplitTrain || split == fsm.SplitValidation
 		return ofTraining && m.Min < m.Max
 	})

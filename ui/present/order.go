@@ -12,6 +12,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/metricname"
 )
 
 // SortWords returns the sort orders that a list supports.
@@ -24,7 +25,7 @@ func (s *Presenter) sortKey(order string) (func(*fsm.Experiment) string, bool) {
 	word, turned := strings.CutPrefix(order, "-")
 	if of, name, is := strings.Cut(word, "."); is {
 		if of == "best" {
-			return s.valueKey(of, name, turned), fsm.GuessGoal(name) != ""
+			return s.valueKey(of, name, turned), metricname.GuessGoal(name) != ""
 		}
 		known := name != "" && slices.Contains([]string{"metrics", "min", "max", "params"}, of)
 		return s.valueKey(of, name, turned), known
@@ -140,7 +141,7 @@ func (s *Presenter) valueKey(of, name string, turned bool) func(*fsm.Experiment)
 	}
 	goal, sign := fsm.Goal(of), 1.0
 	if of == "best" {
-		goal = fsm.GuessGoal(name)
+		goal = metricname.GuessGoal(name)
 		if goal == fsm.Max {
 			sign = -1
 		}

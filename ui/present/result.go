@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/metricname"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/curves"
 )
@@ -31,7 +32,7 @@ func (s *Presenter) namingOf(e *fsm.Experiment) *naming {
 	}
 	n := s.namings[key.String()]
 	if n == nil {
-		n = &naming{splits: fsm.Splits(e.Results.Names()), guess: api.NewRanking(s.View.GuessRanking(e.Project, e.Results, ""))}
+		n = &naming{splits: metricname.Splits(e.Results.Names()), guess: api.NewRanking(s.View.GuessRanking(e.Project, e.Results, ""))}
 		s.namings[key.String()] = n
 	}
 	return n
@@ -47,7 +48,7 @@ func (s *Presenter) results(e *fsm.Experiment, x *api.Experiment) {
 		addAliases(x, m.Name, x.Metrics[m.Name], m.Former)
 	}
 	if former := (fsm.Results{Metrics: e.Results.Former}); len(former.Metrics) > 0 {
-		for i, split := range fsm.Splits(former.Names()) {
+		for i, split := range metricname.Splits(former.Names()) {
 			m := former.Metrics[i]
 			addAliases(x, m.Name, metricValue(m, split), append([]string{m.Name}, m.Former...))
 		}

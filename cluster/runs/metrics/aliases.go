@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/deveronica/cvlab/cluster/runs/metrics/formats"
-	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/metricname"
 )
 
 // formerNames returns the former names of the series in the outputs of the attempt and its past.
@@ -42,7 +42,7 @@ func addFormerNames(series []Series, former []formats.FormerName) {
 		})
 		// Since release 636ba69a, the goal "acc" finds val/acc, even where it once was train/acc.
 		if f.Release == formats.ReleaseE41a3922 && !ambiguous {
-			match := fsm.MatchMetric(f.Name, keys)
+			match := metricname.Match(f.Name, keys)
 			ambiguous = match != "" && match != f.Key
 		}
 		if !ambiguous {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/metricname"
 )
 
 // comparedPoints is the number of points at the start of two series that MarkBestSoFar compares.
@@ -25,7 +26,7 @@ func (r *Run) MarkBestSoFar(all []Series) {
 	}
 	for i := range all {
 		s := &all[i]
-		goal := fsm.GuessGoal(s.Key)
+		goal := metricname.GuessGoal(s.Key)
 		best := s.All.Max
 		if goal == fsm.Min {
 			best = s.All.Min

@@ -9,7 +9,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/runs/metrics/formats"
 	"github.com/deveronica/cvlab/cluster/runs/metrics/printed"
-	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/metricname"
 )
 
 // each joins the lines that format yields for 0 to n-1.
@@ -100,7 +100,7 @@ func TestGoalOfPrintedOutput(t *testing.T) {
 	} {
 		series := map[string]bool{}
 		printed.NewReader(printed.Options{}).Feed([]byte(c.text), func(key string, _ formats.Point) { series[key] = true })
-		if got, _ := fsm.GuessMetric(slices.Collect(maps.Keys(series))); got != c.want {
+		if got, _ := metricname.GuessMain(slices.Collect(maps.Keys(series))); got != c.want {
 			t.Errorf("%s: the goal is %q, want %q", c.name, got, c.want)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs/metrics/formats"
 	"github.com/deveronica/cvlab/cluster/runs/metrics/formats/eventtest"
 	"github.com/deveronica/cvlab/cluster/runs/metrics/printed"
-	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/metricname"
 )
 
 // placed lists the series that a reader produces, with each point as step=value or
@@ -80,7 +80,7 @@ func checkRenamed(t *testing.T, listing string, renamed map[string]string) {
 		names = append(names, name)
 	}
 	for old, want := range renamed {
-		if got := fsm.MatchMetric(old, names); got != want {
+		if got := metricname.Match(old, names); got != want {
 			t.Errorf("%q resolves to %q, want %q", old, got, want)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/metricname"
 )
 
 // markPartial sets Partial for the series that repeat only the last attempt's part of another, as
@@ -38,9 +39,9 @@ func markPartial(all []Series, attempt int) message.Message {
 func (s *Series) repeatsEndOf(whole *Series) bool {
 	const rounding = 1e-4
 	end := whole.spans[len(whole.spans)-1]
-	goal := fsm.GuessGoal(s.Key)
-	isFinalTest := s.All.N == 1 && (end.N > 1 || fsm.SplitOf(s.Key, nil) == fsm.SplitTest)
-	if goal == "" || goal != fsm.GuessGoal(whole.Key) || isFinalTest {
+	goal := metricname.GuessGoal(s.Key)
+	isFinalTest := s.All.N == 1 && (end.N > 1 || metricname.SplitOf(s.Key, nil) == fsm.SplitTest)
+	if goal == "" || goal != metricname.GuessGoal(whole.Key) || isFinalTest {
 		return false
 	}
 	best := s.All.Max

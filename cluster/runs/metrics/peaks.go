@@ -8,6 +8,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs/metrics/formats"
 	"github.com/deveronica/cvlab/cluster/runs/metrics/history"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/metricname"
 )
 
 // Peak is a point at which a series has its best value.
@@ -90,7 +91,7 @@ func trainingLoss(all []Series, score *Series) *Series {
 	loss := new(Series)
 	for i := range all {
 		s := &all[i]
-		if s != score && s.All.N > loss.All.N && fsm.IsLoss(s.Key) && !fsm.SplitOf(s.Key, nil).HeldOut() {
+		if s != score && s.All.N > loss.All.N && metricname.IsLoss(s.Key) && !metricname.SplitOf(s.Key, nil).HeldOut() {
 			loss = s
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs/metrics/history"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/metricname"
 )
 
 // maxSkipped is the number of steps that a note lists.
@@ -49,12 +50,12 @@ func (r *Run) skippedNote(all []Series) (message.Message, error) {
 func isEvaluation(key string) bool { return roleOf(key).Evaluates() }
 
 func roleOf(key string) history.Role {
-	switch split := fsm.SplitOf(key, nil); {
+	switch split := metricname.SplitOf(key, nil); {
 	case split.HeldOut():
 		return history.HeldOut
-	case fsm.IsLoss(key):
+	case metricname.IsLoss(key):
 		return history.TrainingLoss
-	case split == fsm.SplitUnknown && fsm.GuessGoal(key) != "":
+	case split == fsm.SplitUnknown && metricname.GuessGoal(key) != "":
 		return history.Score
 	}
 	return history.Other

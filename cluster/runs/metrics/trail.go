@@ -6,6 +6,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/runs/metrics/formats"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/metricname"
 )
 
 // trail records where a series has numbers, which tells a gap from a divergence.
@@ -60,9 +61,9 @@ func judge(all []Series) {
 		for i := range all {
 			names = append(names, all[i].Key)
 		}
-		splits = fsm.Splits(names)
+		splits = metricname.Splits(names)
 		for i := range all {
-			if t := all[i].trail; t.Finite && t.Tail <= t.Widest && fsm.IsLoss(names[i]) {
+			if t := all[i].trail; t.Finite && t.Tail <= t.Widest && metricname.IsLoss(names[i]) {
 				w.loss, w.training = true, w.training || !splits[i].HeldOut()
 			}
 		}
@@ -85,7 +86,7 @@ type finiteLosses struct{ loss, training bool }
 // diverged reports whether the values at the end of a series are a divergence. Many scripts write
 // NaN for "not measured in this row".
 func (s *Series) diverged(all []Series, split fsm.Split, w finiteLosses) bool {
-	t, loss := s.trail, fsm.IsLoss(s.Key)
+	t, loss := s.trail, metricname.IsLoss(s.Key)
 	switch {
 	case !t.Finite:
 		return loss && !w.loss && !split.HeldOut()
@@ -94,7 +95,7 @@ func (s *Series) diverged(all []Series, split fsm.Split, w finiteLosses) bool {
 	case t.Tail <= t.Widest:
 		return false
 	case slices.ContainsFunc(all, func(o Series) bool {
-		return o.File == s.File && o.trail.Finite && o.trail.First == t.Since && (t.Tail == 1 || fsm.IsLoss(o.Key))
+		return o.File == s.File && o.trail.Finite && o.trail.First == t.Since && (t.Tail == 1 || metricname.IsLoss(o.Key))
 	}):
 		return false // the row of a final test, or the next phase of the training
 	case !w.training:

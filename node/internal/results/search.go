@@ -10,6 +10,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/runs/metrics/printed"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/metricname"
 	"github.com/deveronica/cvlab/ui/analysis/search"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/curves"
@@ -172,7 +173,7 @@ func settled(v fsm.View, b *fsm.Batch, all []api.MetricSeries, at printed.Progre
 		r := v.PickObjective(b, unabridged(all))
 		// A score that has not changed yet may be slow to start, and an evaluation may come only
 		// after the training.
-		final := !r.Guessed || r.Skipped == "" && fsm.SplitOf(r.Metric, names).HeldOut()
+		final := !r.Guessed || r.Skipped == "" && metricname.SplitOf(r.Metric, names).HeldOut()
 		if r.Metric != "" && (completed || final || at.Fraction >= validationShare && !r.Fallback) {
 			s.Metric, s.Goal = r.Metric, r.Goal
 		}

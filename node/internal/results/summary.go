@@ -14,6 +14,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs/metrics/formats"
 	"github.com/deveronica/cvlab/cluster/runs/metrics/printed"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/metricname"
 	"github.com/deveronica/cvlab/node/internal/trainings"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/curves"
@@ -43,7 +44,7 @@ func summary(all []api.MetricSeries, at printed.Progress, version int, goals []c
 	var keys []string
 	// The guess by names alone applies if other runs refute a pattern, or the state stores none.
 	guess := fsm.GuessRanking(unabridged(all))
-	byName, direction := fsm.GuessMetric(names)
+	byName, direction := metricname.GuessMain(names)
 	guesses := []curves.Goal{{Metric: guess.Metric, Goal: guess.Goal}, {Metric: byName, Goal: direction}}
 	for _, g := range slices.Concat(goals, guesses) {
 		g.Metric = curves.Resolve(g.Metric, all)
@@ -62,7 +63,7 @@ func summary(all []api.MetricSeries, at printed.Progress, version int, goals []c
 	rest := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return chosen[name] })
 	keys = append(keys, formats.Choose(rest, fsm.MaxMetrics-len(chosen))...)
 	// One class of many must not become the goal because the others are not stored.
-	for stored, _ := fsm.GuessMetric(keys); stored != "" && !chosen[stored]; stored, _ = fsm.GuessMetric(keys) {
+	for stored, _ := metricname.GuessMain(keys); stored != "" && !chosen[stored]; stored, _ = metricname.GuessMain(keys) {
 		keys = slices.DeleteFunc(keys, func(key string) bool { return key == stored })
 	}
 	slices.Sort(keys)
@@ -92,12 +93,12 @@ func unabridged(all []api.MetricSeries) *fsm.Results {
 // counterpart returns the metric from which another gets its split, if there is one. Without
 // train_acc among the stored metrics, acc would no longer be known as a validation metric.
 func counterpart(metric string, names []string) []string {
-	split := fsm.SplitOf(metric, names)
-	if split == fsm.SplitOf(metric, nil) {
+	split := metricname.SplitOf(metric, names)
+	if split == metricname.SplitOf(metric, nil) {
 		return nil
 	}
 	for _, name := range names {
-		if fsm.SplitOf(metric, []string{name}) == split {
+		if metricname.SplitOf(metric, []string{name}) == split {
 			return []string{name}
 		}
 	}
@@ -119,8 +120,8 @@ func addRows(r *fsm.Results, rows []*curves.ResultRow, version int) {
 // main one among those that have diverged.
 func losses(all []api.MetricSeries) []string {
 	var training, diverged []string
-	for i, split := range fsm.Splits(curves.Keys(all)) {
-		if s := &all[i]; fsm.IsLoss(s.Key) {
+	for i, split := range metricname.Splits(curves.Keys(all)) {
+		if s := &all[i]; metricname.IsLoss(s.Key) {
 			if !split.HeldOut() {
 				training = append(training, s.Key)
 			}
@@ -158,11 +159,11 @@ func perBatch(s *api.MetricSeries, all []api.MetricSeries) bool {
 	if s.InEpochs {
 		often = float64(s.Count) >= perEpoch*(float64(s.LastStep-s.FirstStep)+1)
 	}
-	if !often || s.File != api.OutputFile || fsm.GuessGoal(s.Key) == "" || fsm.IsLoss(s.Key) || fsm.SplitOf(s.Key, nil) != fsm.SplitUnknown {
+	if !often || s.File != api.OutputFile || metricname.GuessGoal(s.Key) == "" || metricname.IsLoss(s.Key) || metricname.SplitOf(s.Key, nil) != fsm.SplitUnknown {
 		return false
 	}
 	return slices.ContainsFunc(all, func(loss api.MetricSeries) bool {
-		return math.Abs(float64(loss.Count)-float64(s.Count)) <= float64(s.Count)/20 && fsm.IsFallback(loss.Key, nil) && fsm.IsLoss(loss.Key)
+		return math.Abs(float64(loss.Count)-float64(s.Count)) <= float64(s.Count)/20 && metricname.IsFallback(loss.Key, nil) && metricname.IsLoss(loss.Key)
 	})
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs/metrics"
 	"github.com/deveronica/cvlab/cluster/runs/metrics/printed"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/metricname"
 	"github.com/deveronica/cvlab/node/internal/trainings"
 	"github.com/deveronica/cvlab/ui/curves"
 )
@@ -137,7 +138,7 @@ func (c *Charts) addTrainings(ctx context.Context, v fsm.View, a *fsm.Attempt, s
 	}
 	all.Goal = v.ScoringOf(e).Metric
 	whole, summary, goals := all.Metrics, set.SummaryKeys(), goalsOf(v, e)
-	if len(goals) > 0 && slices.Contains(summary, fsm.MatchMetric(goals[0].Metric, all.Names())) {
+	if len(goals) > 0 && slices.Contains(summary, metricname.Match(goals[0].Metric, all.Names())) {
 		keepMetrics(&all, summary) // the program has summed up its trainings itself
 	} else {
 		set.Average(&all, goals)

@@ -8,6 +8,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs/metrics"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/metricname"
 )
 
 // doubts are the reasons why the values of an execution may not be those of one complete training.
@@ -124,7 +125,7 @@ func (x *execution) filesRepeat() bool {
 	for _, s := range x.run.Series() {
 		if s.Unsorted && !s.IsPrinted() {
 			trainsAgain = trainsAgain || metrics.IsTrainingLoss(s.Key)
-			validatesAgain = validatesAgain || fsm.SplitOf(s.Key, nil).HeldOut()
+			validatesAgain = validatesAgain || metricname.SplitOf(s.Key, nil).HeldOut()
 		}
 	}
 	return trainsAgain && validatesAgain && x.World < 2

@@ -12,6 +12,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs/metrics/formats"
 	"github.com/deveronica/cvlab/cluster/runs/metrics/printed"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/metricname"
 	"github.com/deveronica/cvlab/fsm/spec"
 )
 
@@ -55,11 +56,11 @@ func (r *Reader) contentOf(run *metrics.Run) (c content) {
 	ruled := printed.RuledMetrics(r.status.Rules)
 	hasPositions := slices.ContainsFunc(run.Logs(), func(log metrics.Log) bool { return len(log.Passes) > 0 || formats.IsWandb(log.File) })
 	for _, s := range run.Series() {
-		isResult := formats.Worth(s.Key) < formats.Worthless || fsm.GuessGoal(s.Key) != "" || slices.Contains(ruled, s.Key)
+		isResult := formats.Worth(s.Key) < formats.Worthless || metricname.GuessGoal(s.Key) != "" || slices.Contains(ruled, s.Key)
 		if s.File == metrics.SystemFile || (!isResult && formats.Worth(s.Key) > formats.Worthless) {
 			continue
 		}
-		split, isLoss := fsm.SplitOf(s.Key, nil), metrics.IsTrainingLoss(s.Key)
+		split, isLoss := metricname.SplitOf(s.Key, nil), metrics.IsTrainingLoss(s.Key)
 		advances := s.All.To > s.All.From && (!s.Stepped || isLoss || hasPositions)
 		c.hasValues = true
 		c.evaluates = c.evaluates || (isResult && !isLoss && split != fsm.SplitTrain)

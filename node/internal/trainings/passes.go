@@ -11,6 +11,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/runs/metrics"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/metricname"
 	"github.com/deveronica/cvlab/fsm/spec"
 )
 
@@ -131,7 +132,7 @@ func (r *Reader) hasPasses(ctx context.Context, x *execution, printed *metrics.R
 	}
 	// An inner loop is rarely validated after each of its epochs.
 	eachValidates := slices.ContainsFunc(series, func(s metrics.Series) bool {
-		return s.IsPrinted() && s.Unsorted && int(s.All.N) > n+1 && fsm.SplitOf(s.Key, nil).HeldOut()
+		return s.IsPrinted() && s.Unsorted && int(s.All.N) > n+1 && metricname.SplitOf(s.Key, nil).HeldOut()
 	})
 	var separate bool
 	switch {
@@ -142,7 +143,7 @@ func (r *Reader) hasPasses(ctx context.Context, x *execution, printed *metrics.R
 		separate = eachValidates || (!mayBeInner && n <= fsm.MaxTrainings)
 	}
 	evaluatesOften := x.evaluates && (x.isMeasured || slices.ContainsFunc(series, func(s metrics.Series) bool {
-		return s.IsPrinted() && s.All.N > 1 && fsm.GuessGoal(s.Key) != "" && !metrics.IsTrainingLoss(s.Key)
+		return s.IsPrinted() && s.All.N > 1 && metricname.GuessGoal(s.Key) != "" && !metrics.IsTrainingLoss(s.Key)
 	}))
 	x.isMerged = !separate && (eachValidates || (evaluatesOften && !isInner))
 	return separate

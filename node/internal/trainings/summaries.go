@@ -6,6 +6,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/runs/metrics"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/metricname"
 )
 
 // This file notices the excerpts and summaries that have been read as part of a training.
@@ -38,7 +39,7 @@ func (x *execution) copies(o *execution) bool {
 func (x *execution) beginsWithStrayBest() bool {
 	return slices.ContainsFunc(x.scores(), func(s metrics.Series) bool {
 		best := s.All.Max
-		if fsm.GuessGoal(s.Key) == fsm.Min {
+		if metricname.GuessGoal(s.Key) == fsm.Min {
 			best = s.All.Min
 		}
 		p, _ := x.run.Points(&s, 0, min(3, int64(s.All.N))) // Metrics reports the error
@@ -49,7 +50,7 @@ func (x *execution) beginsWithStrayBest() bool {
 // scores returns the series by which an execution may be ranked.
 func (x *execution) scores() []metrics.Series {
 	return filter(x.run.Series(), func(s metrics.Series) bool {
-		return s.IsPrinted() && fsm.GuessGoal(s.Key) != "" && !metrics.IsTrainingLoss(s.Key)
+		return s.IsPrinted() && metricname.GuessGoal(s.Key) != "" && !metrics.IsTrainingLoss(s.Key)
 	})
 }
 

@@ -9,8 +9,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/metricname"
 )
 
 // tableReader reads a table with a header. Each row is a step, and an empty cell means no
@@ -197,7 +197,7 @@ func (r *tableReader) begin(line []byte) bool {
 		if named && r.kind == KindCurves {
 			r.kind = KindMaybe
 		}
-		if r.strict && (r.kind != KindCurves || !slices.ContainsFunc(names, fsm.IsLoss)) {
+		if r.strict && (r.kind != KindCurves || !slices.ContainsFunc(names, metricname.IsLoss)) {
 			r.kind = KindThings
 		}
 	}

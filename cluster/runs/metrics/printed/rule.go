@@ -13,6 +13,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs/metrics/formats"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/metricname"
 )
 
 // Rule describes where a program prints numbers, by a piece of its output with placeholders:
@@ -246,7 +247,7 @@ func RuledMetrics(rules []string) (names []string) {
 // RuledGoal returns the main metric of the first rule that has one, or "".
 func RuledGoal(rules []string) string {
 	for _, r := range ParseRules(rules) {
-		if main, _ := fsm.GuessMetric(r.Metrics); main != "" {
+		if main, _ := metricname.GuessMain(r.Metrics); main != "" {
 			return main
 		}
 		if len(r.Metrics) > 0 {

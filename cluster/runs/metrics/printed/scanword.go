@@ -8,7 +8,7 @@ import (
 	"unicode"
 
 	"github.com/deveronica/cvlab/cluster/runs/metrics/formats"
-	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/metricname"
 )
 
 // word is what one word of the output implies.
@@ -77,8 +77,8 @@ func (l lexicon) word(text []byte) *word {
 func newWord(text string) *word {
 	w := &word{text: text, lower: strings.ToLower(text), split: formats.SplitWord(strings.TrimRight(text, "."))}
 	w.role = roles()[w.lower]
-	w.result = fsm.GuessGoal(text) != "" || resultEnding().MatchString(text)
-	w.loss = w.result && (fsm.IsLoss(text) || strings.Contains(w.lower, "loss"))
+	w.result = metricname.GuessGoal(text) != "" || resultEnding().MatchString(text)
+	w.loss = w.result && (metricname.IsLoss(text) || strings.Contains(w.lower, "loss"))
 	switch {
 	case strings.Count(text, "_") >= 2 && !strings.ContainsFunc(text, unicode.IsLower), strings.HasSuffix(text, ".py"):
 		w.role, w.result = roleSetting, false

@@ -7,6 +7,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/metricname"
 	"github.com/deveronica/cvlab/ui/analysis"
 	"github.com/deveronica/cvlab/ui/api"
 )
@@ -19,7 +20,7 @@ func goalWarnings(p *api.Project, runs []*fsm.Experiment) []api.Problem {
 	if p.Metric == "" || p.Rereading > 0 || p.Counts[fsm.Pending] == p.Experiments {
 		return nil
 	}
-	if fsm.MatchMetric(analysis.CurrentName(runs, p.Metric), p.Metrics) != "" {
+	if metricname.Match(analysis.CurrentName(runs, p.Metric), p.Metrics) != "" {
 		return nil
 	}
 	hint := message.New("rules.add_rule", "metric", p.Metric)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/metricname"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/ui/analysis"
 	"github.com/deveronica/cvlab/ui/api"
@@ -147,7 +148,7 @@ func inferGoal(c *fsm.SetProject, current fsm.Scoring) {
 	if c.Metric == nil && c.Goal == nil || c.Goal != nil && *c.Goal != "" {
 		return
 	}
-	if goal := fsm.GuessGoal(*cmp.Or(c.Metric, &current.Metric)); goal != "" {
+	if goal := metricname.GuessGoal(*cmp.Or(c.Metric, &current.Metric)); goal != "" {
 		c.Goal = &goal
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs/metrics/printed"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/metricname"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
@@ -40,7 +41,7 @@ func (s *Handlers) PreviewRules(w http.ResponseWriter, r *http.Request, q api.Ru
 	}
 	preview := s.preview(r, v, q, rules)
 	if metric, changes := ruledGoal(s.scoringOf(r, q.Project), q.Rules, nil); changes {
-		preview.Metric, preview.Goal = metric, string(fsm.GuessGoal(metric))
+		preview.Metric, preview.Goal = metric, string(metricname.GuessGoal(metric))
 	}
 	return handler.Answer(w, http.StatusOK, preview)
 }
@@ -84,7 +85,7 @@ func patchRules(c *fsm.SetProject, p api.ProjectPatch, current fsm.Scoring, proj
 	if c.Metric != nil || !changes {
 		return rules, nil
 	}
-	goal := cmp.Or(*cmp.Or(c.Goal, new(fsm.Goal)), fsm.GuessGoal(metric))
+	goal := cmp.Or(*cmp.Or(c.Goal, new(fsm.Goal)), metricname.GuessGoal(metric))
 	if goal == "" {
 		if slices.Contains(printed.RuledMetrics(c.AddRules), metric) {
 			return nil, api.NewError(http.StatusUnprocessableEntity, message.New("rules.no_direction", "metric", metric), message.New("rules.give_direction"))

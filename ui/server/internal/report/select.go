@@ -12,6 +12,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/metricname"
 	"github.com/deveronica/cvlab/ui/analysis"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/present"
@@ -306,18 +307,18 @@ func appendNew(list []string, names ...string) []string {
 func mainMetrics(names []string, r *api.Ranking, most int) []string {
 	var picked []string
 	if r != nil {
-		if name := fsm.MatchMetric(r.Metric, names); name != "" {
+		if name := metricname.Match(r.Metric, names); name != "" {
 			picked = append(picked, name)
 		}
 	}
 	for len(picked) < most {
 		rest := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(picked, name) })
 		other := slices.DeleteFunc(slices.Clone(rest), func(name string) bool {
-			return len(picked) > 0 && fsm.GuessGoal(name) == fsm.GuessGoal(picked[len(picked)-1])
+			return len(picked) > 0 && metricname.GuessGoal(name) == metricname.GuessGoal(picked[len(picked)-1])
 		})
-		next, _ := fsm.GuessMetric(other)
+		next, _ := metricname.GuessMain(other)
 		if next == "" {
-			next, _ = fsm.GuessMetric(rest)
+			next, _ = metricname.GuessMain(rest)
 		}
 		if next == "" {
 			break

@@ -10,6 +10,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/metricname"
 	"github.com/deveronica/cvlab/ui/analysis"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/curves"
@@ -70,7 +71,7 @@ func requestedRanking(query url.Values, usual *api.Ranking) (*api.Ranking, error
 	case usual != nil && usual.Metric == r.Metric:
 		r.Goal = usual.Goal
 	default:
-		r.Goal = string(fsm.GuessGoal(r.Metric))
+		r.Goal = string(metricname.GuessGoal(r.Metric))
 	}
 	if r.Goal != string(fsm.Min) && r.Goal != string(fsm.Max) {
 		return nil, api.NewError(http.StatusBadRequest, message.New("state.project_without_goal", "metric", r.Metric), message.Message{})
@@ -87,19 +88,19 @@ func describeMetrics(t *api.ResultTable, runs []*fsm.Experiment, resolve []strin
 	for _, e := range runs {
 		for _, name := range e.Results.Names() {
 			if _, known := t.Goals[name]; !known {
-				t.Goals[name] = string(fsm.GuessGoal(name))
+				t.Goals[name] = string(metricname.GuessGoal(name))
 			}
 		}
 	}
 	names := slices.Collect(maps.Keys(t.Goals))
 	maps.DeleteFunc(t.Goals, func(_, goal string) bool { return goal == "" })
 	if t.Ranking != nil {
-		if name := fsm.MatchMetric(analysis.CurrentName(runs, t.Ranking.Metric), names); name != "" {
+		if name := metricname.Match(analysis.CurrentName(runs, t.Ranking.Metric), names); name != "" {
 			t.Goals[name] = t.Ranking.Goal
 		}
 	}
 	for _, asked := range resolve {
-		if name := fsm.MatchMetric(analysis.CurrentName(runs, asked), names); name != "" {
+		if name := metricname.Match(analysis.CurrentName(runs, asked), names); name != "" {
 			t.Resolved[asked] = name
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/metricname"
 	"github.com/deveronica/cvlab/ui/analysis"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/present"
@@ -50,10 +51,10 @@ func Matching(runs []*fsm.Experiment, name string) []string {
 // Direction returns min or max according to r, which may be nil, if that is about the metric, and
 // otherwise according to the metric's name. It returns "" if neither tells.
 func Direction(metric string, r *api.Ranking) string {
-	if r != nil && fsm.MatchMetric(r.Metric, []string{metric}) != "" {
+	if r != nil && metricname.Match(r.Metric, []string{metric}) != "" {
 		return r.Goal
 	}
-	return string(fsm.GuessGoal(metric))
+	return string(metricname.GuessGoal(metric))
 }
 
 // Columns returns the columns that a user's name refers to, or nil if no run has such a metric. For
@@ -135,7 +136,7 @@ func Complete(ctx context.Context, source Source, p *present.Presenter, runs []*
 // synonyms partitions the matches of a name into columns. Matches share a column only if they are one
 // metric under several names, as in runs that different releases read. Splits are never merged.
 func synonyms(runs []*fsm.Experiment, matches []string) [][]string {
-	otherSplit := func(name string) bool { return fsm.SplitOf(name, nil) != fsm.SplitOf(matches[0], nil) }
+	otherSplit := func(name string) bool { return metricname.SplitOf(name, nil) != metricname.SplitOf(matches[0], nil) }
 	hasSeveral := func(e *fsm.Experiment) bool {
 		return len(slices.DeleteFunc(e.Results.Names(), func(name string) bool { return !slices.Contains(matches, name) })) > 1
 	}
@@ -181,11 +182,11 @@ func (b *builder) usualMetrics(p *present.Presenter) []string {
 	}
 	const ofGoal, ofTest, ofValidation, ofUnknown, ofTraining, undirected = 0, 1, 2, 3, 4, 5
 	rank := map[string]int{}
-	for i, split := range fsm.Splits(all) {
+	for i, split := range metricname.Splits(all) {
 		switch name := all[i]; {
 		case slices.Contains(goal, name):
 			rank[name] = ofGoal
-		case fsm.GuessGoal(name) == "":
+		case metricname.GuessGoal(name) == "":
 			rank[name] = undirected
 		case split == fsm.SplitTest:
 			rank[name] = ofTest
@@ -207,7 +208,7 @@ func (b *builder) usualMetrics(p *present.Presenter) []string {
 	}
 	names := slices.SortedStableFunc(slices.Values(all), func(x, y string) int {
 		// "max" sorts before "min", and a summary has a shorter name than a per-class metric.
-		return cmp.Or(rank[x]-rank[y], cmp.Compare(fsm.GuessGoal(x), fsm.GuessGoal(y)), len(x)-len(y))
+		return cmp.Or(rank[x]-rank[y], cmp.Compare(metricname.GuessGoal(x), metricname.GuessGoal(y)), len(x)-len(y))
 	})
 	limit := max(rank[names[0]], ofUnknown)
 	names = slices.DeleteFunc(names, func(name string) bool { return rank[name] > limit || len(all) > 1 && strings.EqualFold(name, "epoch") })

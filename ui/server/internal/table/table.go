@@ -14,6 +14,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/metricname"
 	"github.com/deveronica/cvlab/ui/analysis"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/curves"
@@ -391,7 +392,7 @@ func (b *builder) describe(settings *analysis.Table, groups [][]int) {
 			b.notes = append(b.notes, message.New("table.best_at_start", "experiments", analysis.ListRuns(runs...)))
 		}
 	}
-	if b.out.At == api.AtBest && fsm.SplitOf(fsm.MatchMetric(b.out.Ranking.Metric, b.out.Metrics), b.out.Metrics) == fsm.SplitTest {
+	if b.out.At == api.AtBest && metricname.SplitOf(metricname.Match(b.out.Ranking.Metric, b.out.Metrics), b.out.Metrics) == fsm.SplitTest {
 		b.notes = append(b.notes, message.New("table.test_goal", "metric", b.out.Ranking.Metric))
 	}
 	b.out.Caption = b.out.Codes.SayAll("caption", []message.Message{mean, at})

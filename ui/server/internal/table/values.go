@@ -9,6 +9,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/metricname"
 	"github.com/deveronica/cvlab/ui/analysis"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/curves"
@@ -31,7 +32,7 @@ func Describe(at string, r *api.Ranking, metrics []string) message.Message {
 	if r.Goal == string(fsm.Min) {
 		extreme = message.New("table.lowest")
 	}
-	return message.New("table.at_best", "extreme", extreme, "metric", cmp.Or(fsm.MatchMetric(r.Metric, metrics), r.Metric))
+	return message.New("table.at_best", "extreme", extreme, "metric", cmp.Or(metricname.Match(r.Metric, metrics), r.Metric))
 }
 
 // Values looks up the values of columns for a list of runs.

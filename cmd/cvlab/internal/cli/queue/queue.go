@@ -13,7 +13,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
-	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/metricname"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -143,7 +143,7 @@ func figure(sort string) (column string, of func(api.Experiment) string) {
 		case "metrics":
 			column = "LAST " + strings.ToUpper(key)
 		case "best":
-			kind = string(fsm.GuessGoal(key))
+			kind = string(metricname.GuessGoal(key))
 		}
 		return column, func(e api.Experiment) string {
 			v, is := e.Metric(key)

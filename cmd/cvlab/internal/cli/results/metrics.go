@@ -15,6 +15,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/metricname"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -116,7 +117,7 @@ func showMetrics(ios *term.IO, id uint64, m api.Metrics, keys []string, asCSV bo
 	for _, k := range keys {
 		isNamed := func(s api.MetricSeries) bool {
 			_, own, _ := strings.Cut(s.Key, "/")
-			return s.Key == k || s.Training > 0 && fsm.MatchMetric(k, append(s.Former, own)) != ""
+			return s.Key == k || s.Training > 0 && metricname.Match(k, append(s.Former, own)) != ""
 		}
 		if !slices.ContainsFunc(m.Series, isNamed) {
 			return fmt.Errorf("run %d has no metric %q\nList its metrics with: cvlab metrics %d", id, k, id)
@@ -170,7 +171,7 @@ func metricsCSV(ios *term.IO, m api.Metrics) error {
 // bestValue returns the best value of a series and its step, if the name implies a direction.
 func bestValue(s api.MetricSeries) (value, step string) {
 	at, v := s.MostStep, s.Most
-	goal := fsm.GuessGoal(s.Key)
+	goal := metricname.GuessGoal(s.Key)
 	if goal == fsm.Min {
 		at, v = s.LeastStep, s.Least
 	}

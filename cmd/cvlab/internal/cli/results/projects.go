@@ -17,6 +17,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/metricname"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
 )
@@ -48,7 +49,7 @@ func projectsCommand(env *cli.Env) *cobra.Command {
 			case dryRun:
 				return previewRules(env, cmd, args[0], read)
 			case len(args) == 1:
-				if metric != "" && goal == "" && fsm.GuessGoal(metric) == "" {
+				if metric != "" && goal == "" && metricname.GuessGoal(metric) == "" {
 					fmt.Fprintf(env.Stderr, "Assuming that higher %s is better. If lower is better, add --goal min.\n", term.Plain(metric))
 				}
 				patch := patchOf(metric, goal, keep)
@@ -241,7 +242,7 @@ func showProject(env *cli.Env, cmd *cobra.Command, name string, patch api.Projec
 
 func patchOf(metric, goal, keep string) (patch api.ProjectPatch) {
 	if metric != "" {
-		patch.Metric, goal = &metric, cmp.Or(goal, string(fsm.GuessGoal(metric)), string(fsm.Max))
+		patch.Metric, goal = &metric, cmp.Or(goal, string(metricname.GuessGoal(metric)), string(fsm.Max))
 	}
 	if goal != "" {
 		patch.Goal = &goal

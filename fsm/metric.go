@@ -4,6 +4,28 @@ import (
 	"math"
 	"slices"
 	"strings"
+
+	"github.com/deveronica/cvlab/fsm/metricname"
+)
+
+// Goal says which values of a metric are better. ui/api exposes it under this name.
+type Goal = metricname.Goal
+
+// Values of Goal.
+const (
+	Min = metricname.Min
+	Max = metricname.Max
+)
+
+// Split is the part of the data on which a metric was measured. ui/api exposes it under this name.
+type Split = metricname.Split
+
+// Values of Split.
+const (
+	SplitUnknown    = metricname.SplitUnknown
+	SplitTrain      = metricname.SplitTrain
+	SplitValidation = metricname.SplitValidation
+	SplitTest       = metricname.SplitTest
 )
 
 // Names returns the names of the metrics. r may be nil.
@@ -18,8 +40,8 @@ func (r *Results) Names() []string {
 	return names
 }
 
-// Find returns the metric that has or had a name, or else the one that MatchMetric finds, or nil.
-// r may be nil.
+// Find returns the metric that has or had a name, or else the one that metricname.Match finds, or
+// nil. r may be nil.
 func (r *Results) Find(name string) *Metric {
 	if r == nil {
 		return nil
@@ -32,7 +54,7 @@ func (r *Results) Find(name string) *Metric {
 		if m := r.Renamed(name); m != nil {
 			return m
 		}
-		i = index(MatchMetric(name, r.Names()))
+		i = index(metricname.Match(name, r.Names()))
 	}
 	if i < 0 {
 		return nil

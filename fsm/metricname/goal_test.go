@@ -1,10 +1,10 @@
-package fsm_test
+package metricname_test
 
 import (
 	"strings"
 	"testing"
 
-	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/metricname"
 )
 
 func TestGoalsAreGuessedFromNames(t *testing.T) {
@@ -59,7 +59,7 @@ func TestGoalsAreGuessedFromNames(t *testing.T) {
 		"loss SCORE_THRESH_TEST": "loss min",
 		"val_acc_std val_loss":   "val_loss min",
 	} {
-		if metric, goal := fsm.GuessMetric(strings.Fields(names)); metric+" "+string(goal) != want {
+		if metric, goal := metricname.GuessMain(strings.Fields(names)); metric+" "+string(goal) != want {
 			t.Errorf("of %s: got %s %s, want %s", names, metric, goal, want)
 		}
 	}

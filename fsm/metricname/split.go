@@ -1,4 +1,4 @@
-package fsm
+package metricname
 
 import (
 	"slices"
@@ -19,11 +19,11 @@ const (
 // HeldOut reports whether a split is data that the model was not trained on.
 func (s Split) HeldOut() bool { return s == SplitValidation || s == SplitTest }
 
-// IsLoss reports whether a metric is a loss, judging by its name. apply must not use it.
+// IsLoss reports whether a metric is a loss, judging by its name.
 func IsLoss(name string) bool { return isLoss(nameWords(name)) }
 
 // SplitOf returns the split of a metric, given the names of all metrics of its run. It takes time
-// proportional to len(all), so use Splits for a whole list. apply must not use it.
+// proportional to len(all), so use Splits for a whole list.
 func SplitOf(name string, all []string) Split {
 	return Splits(append([]string{name}, all...))[0]
 }

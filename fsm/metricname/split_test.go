@@ -1,11 +1,11 @@
-package fsm_test
+package metricname_test
 
 import (
 	"slices"
 	"strings"
 	"testing"
 
-	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/metricname"
 )
 
 func TestSplitsFollowFromNames(t *testing.T) {
@@ -24,13 +24,13 @@ func TestSplitsFollowFromNames(t *testing.T) {
 		"value= val/IoU.train=validation interval= contest_score= reward_std_dev= val2017/AP=validation",
 	} {
 		var names []string
-		want := map[string]fsm.Split{}
+		want := map[string]metricname.Split{}
 		for field := range strings.FieldsSeq(run) {
 			name, split, _ := strings.Cut(field, "=")
-			names, want[name] = append(names, name), fsm.Split(split)
+			names, want[name] = append(names, name), metricname.Split(split)
 		}
-		for i, split := range fsm.Splits(names) {
-			if one := fsm.SplitOf(names[i], names); split != want[names[i]] || one != split {
+		for i, split := range metricname.Splits(names) {
+			if one := metricname.SplitOf(names[i], names); split != want[names[i]] || one != split {
 				t.Errorf("%s among %v: got %q and %q, want %q", names[i], names, split, one, want[names[i]])
 			}
 		}
@@ -74,7 +74,7 @@ func TestMetricNamesResolve(t *testing.T) {
 	} {
 		available := strings.Fields(c[1])
 		for range 2 {
-			if got := fsm.MatchMetric(c[0], available); got != c[2] {
+			if got := metricname.Match(c[0], available); got != c[2] {
 				t.Errorf("%q among %v: got %q, want %q", c[0], available, got, c[2])
 			}
 			slices.Reverse(available)

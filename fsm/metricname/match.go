@@ -1,4 +1,4 @@
-package fsm
+package metricname
 
 import (
 	"cmp"
@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// MatchMetric returns the name in available that name refers to, or "" if there is none. It lets
-// goals, views and reports outlive a change in how a metric is named. Results.Find also knows a
-// run's former names. The first rule that applies decides:
+// Match returns the name in available that name refers to, or "" if there is none. It lets goals,
+// views and reports outlive a change in how a metric is named. fsm.Results.Find also knows a run's
+// former names. The first rule that applies decides:
 //
 //  1. The same name, preferably in the same case.
 //  2. A name that ends in it: acc finds val/acc. Validation is preferred, and training comes last.
@@ -18,8 +18,8 @@ import (
 //  5. The same with a word such as "mean": eval/IoU finds eval/mean_IoU.
 //
 // The result depends on the names alone, not on their order or values. A name that states a split
-// never finds a metric of another one. apply must not use MatchMetric.
-func MatchMetric(name string, available []string) string {
+// never finds a metric of another one.
+func Match(name string, available []string) string {
 	if name == "" || len(available) == 0 {
 		return ""
 	}

@@ -1,4 +1,4 @@
-package fsm
+package metricname
 
 import (
 	"slices"
@@ -6,8 +6,7 @@ import (
 	"unicode"
 )
 
-// wordKind is what a word in a metric name says about the metric. apply must not depend on it,
-// since the vocabulary may grow.
+// wordKind is what a word in a metric name says about the metric.
 type wordKind uint8
 
 const (

@@ -1,14 +1,34 @@
-package fsm
+package metricname
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"strings"
 )
 
+// Goal says which values of a metric are better.
+type Goal string
+
+// Values of Goal.
+const (
+	Min Goal = "min"
+	Max Goal = "max"
+)
+
+// Better reports whether a is a better value than b. Any number is better than NaN.
+func (g Goal) Better(a, b float64) bool {
+	switch {
+	case math.IsNaN(b):
+		return !math.IsNaN(a)
+	case g == Min:
+		return a < b
+	}
+	return a > b
+}
+
 // GuessGoal infers from a metric's name whether lower or higher is better. It returns "" if the
-// name does not indicate that, as with lr or epoch. apply must not use it, since the word lists may
-// grow.
+// name does not indicate that, as with lr or epoch.
 func GuessGoal(metric string) Goal { return goalOf(nameWords(metric)) }
 
 func goalOf(words []string) Goal {
@@ -32,14 +52,14 @@ func goalOf(words []string) Goal {
 	return goal
 }
 
-// GuessMetric returns the metric by which users would most likely compare runs, or "" if no name
+// GuessMain returns the metric by which users would most likely compare runs, or "" if no name
 // indicates a goal. It prefers validation over test and training data, a main metric over a variant
 // such as a per-class one, and a score over an error over a loss.
-func GuessMetric(metrics []string) (string, Goal) { return GuessMetricAmong(metrics, nil) }
+func GuessMain(metrics []string) (string, Goal) { return GuessMainAmong(metrics, nil) }
 
-// GuessMetricAmong is like GuessMetric, but considers only the metrics that eligible accepts, or all
+// GuessMainAmong is like GuessMain, but considers only the metrics that eligible accepts, or all
 // if it is nil. The others still help to recognize the splits.
-func GuessMetricAmong(metrics []string, eligible func(name string) bool) (string, Goal) {
+func GuessMainAmong(metrics []string, eligible func(name string) bool) (string, Goal) {
 	type candidate struct {
 		name  string
 		words []string
@@ -66,6 +86,15 @@ func GuessMetricAmong(metrics []string, eligible func(name string) bool) (string
 		}
 	}
 	return "", ""
+}
+
+// IsFallback reports whether a guessed goal measures the training instead of evaluating the model,
+// given the names of the other metrics. A loss or perplexity does unless its split says otherwise.
+func IsFallback(metric string, all []string) bool {
+	if split := SplitOf(metric, all); split != SplitUnknown {
+		return split == SplitTrain
+	}
+	return kindOfMetric(nameWords(metric)) == metricLoss
 }
 
 // repeated reports whether a metric is one of three or more that the program gave the same name.
