@@ -11,6 +11,7 @@ import (
 	"golang.org/x/text/unicode/norm"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/codepath"
 	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec/internal/usertext"
@@ -201,7 +202,7 @@ func inputsAgain(old, before, with []fsm.Input) []fsm.Input {
 // DatasetNameFor suggests a name for a directory that is valid and not taken.
 func DatasetNameFor(dir string, taken map[string]bool) string {
 	base := path.Base(dir)
-	if fsm.IsDataName(base) && path.Dir(dir) != "/" { // every project has one
+	if codepath.IsDataName(base) && path.Dir(dir) != "/" { // every project has one
 		base = path.Base(path.Dir(dir)) + "-" + base
 	}
 	words := strings.FieldsFunc(norm.NFC.String(base), func(r rune) bool { return !fsm.ValidDatasetName("a" + string(r)) })

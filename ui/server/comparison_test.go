@@ -9,6 +9,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/codepath"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -17,7 +18,7 @@ func TestRunComparison(t *testing.T) {
 	const large = 1 << 30 // such a file is not read for a patch
 	train := api.CodeFile{Path: "train.py", SHA256: "1", Size: large}
 	l.snapshots["one"] = api.CodeSnapshot{Commit: "aaaaaaaaaa", Branch: "main", Changed: 1, Files: []api.CodeFile{train}}
-	l.snapshots["committed"] = api.CodeSnapshot{Commit: "bbbbbbbbbb", Files: []api.CodeFile{{Path: fsm.CodeGitDir + "/HEAD"}, train}}
+	l.snapshots["committed"] = api.CodeSnapshot{Commit: "bbbbbbbbbb", Files: []api.CodeFile{{Path: codepath.GitDir + "/HEAD"}, train}}
 	l.snapshots["edited"] = api.CodeSnapshot{Files: []api.CodeFile{{Path: "train.py", SHA256: "2", Size: large}}}
 	l.files = map[fsm.Token]fstest.MapFS{}
 	run := func(s fsm.Spec, packages string, loss fsm.Real) {

@@ -9,13 +9,13 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/codepath"
 	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/fsm/spec/internal/lazyregexp"
 )
 
 // Origin describes where a snapshot of code was taken. It is stored in the snapshot as links below
-// fsm.CodeOriginDir, which every server accepts and which cost no upload.
+// codepath.OriginDir, which every server accepts and which cost no upload.
 type Origin struct {
 	// Roots are the absolute paths of the tree on the submitter's machine. There are several if it
 	// was reached through a symlink.
@@ -33,13 +33,13 @@ type Origin struct {
 func (o Origin) Links() map[string]string {
 	links := map[string]string{}
 	for i, root := range o.Roots {
-		links[fsm.CodeOriginDir+"/root-"+strconv.Itoa(i)] = root
+		links[codepath.OriginDir+"/root-"+strconv.Itoa(i)] = root
 	}
 	if o.Home != "" {
-		links[fsm.CodeOriginDir+"/home"] = o.Home
+		links[codepath.OriginDir+"/home"] = o.Home
 	}
 	if o.Start != "" {
-		links[fsm.CodeOriginDir+"/start"] = "/" + o.Start
+		links[codepath.OriginDir+"/start"] = "/" + o.Start
 	}
 	return links
 }
@@ -51,16 +51,16 @@ func ReadOrigin[F any](files []F, describe func(F) (name, link string)) Origin {
 	onlyConfigs := map[string]bool{}
 	for _, f := range files {
 		name, link := describe(f)
-		if key, ok := strings.CutPrefix(name, fsm.CodeOriginDir+"/"); ok {
+		if key, ok := strings.CutPrefix(name, codepath.OriginDir+"/"); ok {
 			o.read(key, link)
 			continue
 		}
-		if strings.HasPrefix(name, ".cvlab/") || path.Base(name) == fsm.CodeEmptyFile || link != "" && fsm.LeadsOut(name, link) {
+		if strings.HasPrefix(name, ".cvlab/") || path.Base(name) == codepath.EmptyFile || link != "" && codepath.LeadsOut(name, link) {
 			continue
 		}
 		o.shipped[name] = true
 		for dir := path.Dir(name); dir != "." && dir != "/"; dir = path.Dir(dir) {
-			if cmdline.IsScript(name) && !fsm.IsDataName(path.Base(dir)) {
+			if cmdline.IsScript(name) && !codepath.IsDataName(path.Base(dir)) {
 				o.shipped[dir] = true
 			}
 			if only, seen := onlyConfigs[dir]; only || !seen {
@@ -69,7 +69,7 @@ func ReadOrigin[F any](files []F, describe func(F) (name, link string)) Origin {
 		}
 	}
 	for dir, only := range onlyConfigs { // any order: each directory is independent
-		if only && !fsm.IsDataName(path.Base(dir)) {
+		if only && !codepath.IsDataName(path.Base(dir)) {
 			o.shipped[dir] = true
 		}
 	}

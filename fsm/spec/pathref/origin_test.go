@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/codepath"
 	"github.com/deveronica/cvlab/fsm/spec/pathref"
 )
 
@@ -43,7 +43,7 @@ func TestOnlyPathsOfShippedCodeAreRelocated(t *testing.T) {
 }
 
 func TestSpellings(t *testing.T) {
-	o := pathref.ReadOrigin([]string{fsm.CodeOriginDir + "/start"}, func(name string) (string, string) { return name, "/tools" })
+	o := pathref.ReadOrigin([]string{codepath.OriginDir + "/start"}, func(name string) (string, string) { return name, "/tools" })
 	for name, want := range map[string][]string{
 		"out/a.pt":    {"out/a.pt", "code/tools/out/a.pt", "code/out/a.pt"},
 		"../out/a.pt": {"code/out/a.pt"},

@@ -27,6 +27,7 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/diskbudget"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/lib/bytesize"
+	"github.com/deveronica/cvlab/fsm/lib/codepath"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/worker"
 	"github.com/deveronica/cvlab/ui/api"
@@ -173,7 +174,7 @@ func (c *Store) Keep(ctx context.Context, s api.CodeSnapshot) (string, error) {
 func (c *Store) tree(s api.CodeSnapshot, list []byte) iter.Seq2[archive.TreeFile, error] {
 	return func(yield func(archive.TreeFile, error) bool) {
 		for _, f := range s.Files {
-			if f.Path == worker.CodeList || f.Link != "" && fsm.LeadsOut(f.Path, f.Link) {
+			if f.Path == worker.CodeList || f.Link != "" && codepath.LeadsOut(f.Path, f.Link) {
 				continue
 			}
 			if !c.yield(s, f, yield) {

@@ -18,6 +18,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
 	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/codepath"
 	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/fsm/spec/pathref"
@@ -182,14 +183,14 @@ func (f *finder) place(p ship.Place) {
 			below = append(below, r.below)
 		}
 	}
-	if dir := path.Base(path.Dir(p.Path)); p.Required || fsm.IsDataName(dir) && slices.ContainsFunc(references(f.allSources(), dir), reference.whole) {
+	if dir := path.Base(path.Dir(p.Path)); p.Required || codepath.IsDataName(dir) && slices.ContainsFunc(references(f.allSources(), dir), reference.whole) {
 		below = []string{""}
 	}
 	if len(below) == 0 {
 		return
 	}
 	before := len(f.Datasets)
-	f.visit(directory{reached: p.Path, local: p.Local, below: below, byEntry: fsm.IsDataName(name), optional: pathref.IsOutput(name + "=")})
+	f.visit(directory{reached: p.Path, local: p.Local, below: below, byEntry: codepath.IsDataName(name), optional: pathref.IsOutput(name + "=")})
 	if len(f.Datasets) > before || spec.Overlapping(f.inputs, p.Path) != nil {
 		f.Code.Provided(p)
 	}

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/codepath"
 )
 
 // parent matches references to paths above a directory, such as ../datasets/coco128.
@@ -63,14 +63,14 @@ func (s *Snapshot) beside(above []string) {
 	for _, ref := range above {
 		at := s.local(ref)
 		_, err := os.Stat(at)
-		missingData := err != nil && fsm.IsDataName(path.Base(ref))
+		missingData := err != nil && codepath.IsDataName(path.Base(ref))
 		name, outside := strings.CutPrefix(ref, "../")
 		switch {
 		case !outside && missingData && !s.has(ref) && (path.Dir(ref) == "." || s.has(path.Dir(ref))):
 			s.linkInside(ref)
 		case !outside || strings.Contains(name, "/") || at == s.dir || err != nil && !missingData:
 		default:
-			s.link(path.Join(fsm.CodeBesideDir, name), filepath.ToSlash(at))
+			s.link(path.Join(codepath.BesideDir, name), filepath.ToSlash(at))
 			if err == nil {
 				s.notePlace(ref, "%s is outside the code directory; runs read it from %s on machines where that path exists", s.fromStart([]string{ref})[0], at)
 			}

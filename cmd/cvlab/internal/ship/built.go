@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
-	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/codepath"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -109,7 +109,7 @@ func (s *Snapshot) linkTrees(ctx context.Context, build string) error {
 			if strings.Contains(f.Path, "/__pycache__/") {
 				continue
 			}
-			if source, ok := Below(s.dir, s.local(f.Path)); ok && f.Link != "" && fsm.LeadsOut(f.Path, f.Link) && s.has(source) {
+			if source, ok := Below(s.dir, s.local(f.Path)); ok && f.Link != "" && codepath.LeadsOut(f.Path, f.Link) && s.has(source) {
 				link, err := filepath.Rel(s.local(path.Dir(f.Path)), s.local(source))
 				if err != nil {
 					return fmt.Errorf("read the code: %w", err)
@@ -127,6 +127,6 @@ func (s *Snapshot) linkTrees(ctx context.Context, build string) error {
 func (s *Snapshot) HasCode(local string) bool {
 	name, ok := Below(s.dir, local)
 	return ok && slices.ContainsFunc(s.Files, func(f api.CodeFile) bool {
-		return path.Base(f.Path) != fsm.CodeEmptyFile && (name == "" || f.Path == name+".py" || names([]string{f.Path}, name))
+		return path.Base(f.Path) != codepath.EmptyFile && (name == "" || f.Path == name+".py" || names([]string{f.Path}, name))
 	})
 }

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/executor/lib/localdata"
-	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/codepath"
 	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/ui/api"
@@ -76,7 +76,7 @@ func (s *Snapshot) ignoredData(entries []string) map[string]bool {
 	found := map[string]bool{}
 	for _, dir := range slices.Sorted(maps.Keys(byDir)) {
 		inside := func(f api.CodeFile) bool {
-			return subpath.Within(strings.TrimPrefix(f.Path, fsm.CodeInsideDir+"/"), dir)
+			return subpath.Within(strings.TrimPrefix(f.Path, codepath.InsideDir+"/"), dir)
 		}
 		if len(byDir[dir]) > maxDataLinks { // link all of it instead
 			s.remove(inside)
@@ -96,7 +96,7 @@ func (s *Snapshot) ignoredData(entries []string) map[string]bool {
 // start directory, or "".
 func (s *Snapshot) dataAbove(name string) (dir string) {
 	for at := path.Dir(name); at != "." && !subpath.Within(s.start, at) && path.Base(at) != ".."; at = path.Dir(at) {
-		if fsm.IsDataName(path.Base(at)) {
+		if codepath.IsDataName(path.Base(at)) {
 			dir = at
 		}
 	}
@@ -119,10 +119,10 @@ type Place struct {
 func (s *Snapshot) Places() []Place {
 	found := maps.Clone(s.registered)
 	for _, f := range s.Files {
-		name, inside := strings.CutPrefix(f.Path, fsm.CodeInsideDir+"/")
-		if beside, ok := strings.CutPrefix(f.Path, fsm.CodeBesideDir+"/"); ok {
+		name, inside := strings.CutPrefix(f.Path, codepath.InsideDir+"/")
+		if beside, ok := strings.CutPrefix(f.Path, codepath.BesideDir+"/"); ok {
 			name = "../" + beside
-		} else if !inside && (f.Link == "" || !fsm.LeadsOut(f.Path, f.Link) || path.Dir(f.Path) == fsm.CodeOriginDir) {
+		} else if !inside && (f.Link == "" || !codepath.LeadsOut(f.Path, f.Link) || path.Dir(f.Path) == codepath.OriginDir) {
 			continue
 		}
 		if dir := s.dataAbove(name); dir != "" {
@@ -144,13 +144,13 @@ func (s *Snapshot) Places() []Place {
 func (s *Snapshot) Shipped() map[string]string {
 	all := map[string]string{}
 	for _, f := range s.Files {
-		if strings.HasPrefix(f.Path, ".cvlab/") || path.Base(f.Path) == fsm.CodeEmptyFile {
+		if strings.HasPrefix(f.Path, ".cvlab/") || path.Base(f.Path) == codepath.EmptyFile {
 			continue
 		}
 		for name := f.Path; name != "."; name = path.Dir(name) {
 			all[s.local(name)] = ""
 		}
-		if f.Link != "" && fsm.LeadsOut(f.Path, f.Link) {
+		if f.Link != "" && codepath.LeadsOut(f.Path, f.Link) {
 			all[s.local(f.Path)] = f.Link
 		}
 	}
@@ -169,7 +169,7 @@ func (s *Snapshot) Sources() []Source {
 		readable := cmdline.IsScript(f.Path) && path.Ext(f.Path) != ".ipynb" || cmdline.IsConfig(f.Path) || path.Ext(f.Path) == ".json" || path.Base(f.Path) == "Makefile"
 		switch {
 		case strings.HasPrefix(f.Path, ".cvlab/"):
-		case f.Link != "" && !fsm.LeadsOut(f.Path, f.Link):
+		case f.Link != "" && !codepath.LeadsOut(f.Path, f.Link):
 			all = append(all, Source{f.Path, f.Link})
 		case f.Link == "" && readable && f.Size <= min(left, readForParents):
 			left -= f.Size

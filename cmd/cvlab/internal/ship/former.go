@@ -8,14 +8,14 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/codepath"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
 // isUsers reports whether an entry of a snapshot is a file of the user's, and not one that cvlab
 // adds.
 func isUsers(f api.CodeFile) bool {
-	return !strings.HasPrefix(f.Path, api.CodeOwnFiles) && path.Base(f.Path) != fsm.CodeEmptyFile
+	return !strings.HasPrefix(f.Path, api.CodeOwnFiles) && path.Base(f.Path) != codepath.EmptyFile
 }
 
 // withFormer adds to the sorted names those files of an earlier snapshot that still exist.

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/codepath"
 )
 
 // repository ships enough of the Git repository for a run to identify its code: the commit with its
@@ -20,7 +20,7 @@ func (s *Snapshot) repository(ctx context.Context) error {
 	if s.Commit == "" || err != nil || strings.TrimSpace(top) != "" {
 		return nil // no commit, or only a subdirectory of the repository
 	}
-	at := filepath.Join(s.made, filepath.FromSlash(fsm.CodeGitDir))
+	at := filepath.Join(s.made, filepath.FromSlash(codepath.GitDir))
 	if err := os.MkdirAll(filepath.Join(at, "objects", "pack"), 0o755); err != nil {
 		return err
 	}
@@ -41,8 +41,8 @@ func (s *Snapshot) repository(ctx context.Context) error {
 	}
 	exclude := "/.cvlab/\n/.venv" // hide cvlab's files and links to ignored directories
 	for _, f := range s.Files {
-		if f.Link != "" && !strings.HasPrefix(f.Path, fsm.CodeOriginDir+"/") {
-			exclude += "\n/" + strings.TrimPrefix(f.Path, fsm.CodeInsideDir+"/")
+		if f.Link != "" && !strings.HasPrefix(f.Path, codepath.OriginDir+"/") {
+			exclude += "\n/" + strings.TrimPrefix(f.Path, codepath.InsideDir+"/")
 		}
 	}
 	files["info/exclude"] = exclude

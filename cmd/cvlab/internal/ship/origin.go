@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
-	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/codepath"
 	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/fsm/spec/pathref"
 	"github.com/deveronica/cvlab/ui/api"
@@ -83,7 +83,7 @@ func OriginOfExperiment(ctx context.Context, c *client.Client, id uint64) (pathr
 // recordOrigin stores the start directory, and every spelling of the root that the command or the
 // environment uses.
 func (s *Snapshot) recordOrigin(t Tree) {
-	s.remove(func(f api.CodeFile) bool { return path.Dir(f.Path) == fsm.CodeOriginDir })
+	s.remove(func(f api.CodeFile) bool { return path.Dir(f.Path) == codepath.OriginDir })
 	root := Resolve(s.dir)
 	roots := append([]string{root}, t.FormerRoots...)
 	if outer := os.Getenv("CVLAB_CODE_ROOT"); outer != "" && Resolve(outer) == root { // submitted by a run
@@ -161,7 +161,7 @@ func (s *Snapshot) ignoredStart(ctx context.Context, mentioned []string) error {
 			if err := s.add(ctx, s.dir, name); err != nil {
 				return err
 			}
-		case named || fsm.IsDataName(e.Name()):
+		case named || codepath.IsDataName(e.Name()):
 			s.linkInside(name)
 		}
 	}

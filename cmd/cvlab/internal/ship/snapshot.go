@@ -14,7 +14,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/codepath"
 	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/ui/api"
 )
@@ -122,11 +122,11 @@ func (s *Snapshot) Close() error { return os.RemoveAll(s.made) }
 
 // Open opens one of the snapshot's files.
 func (s *Snapshot) Open(f api.CodeFile) (*os.File, error) {
-	if path.Base(f.Path) == fsm.CodeEmptyFile {
+	if path.Base(f.Path) == codepath.EmptyFile {
 		return os.Open(os.DevNull)
 	}
 	from := s.dir
-	if strings.HasPrefix(f.Path, fsm.CodeGitDir+"/") || s.replaced[f.Path] {
+	if strings.HasPrefix(f.Path, codepath.GitDir+"/") || s.replaced[f.Path] {
 		from = s.made
 	}
 	root, err := os.OpenRoot(from)
@@ -147,7 +147,7 @@ func (s *Snapshot) has(name string) bool {
 		s.paths, s.indexed = map[string]bool{}, 0
 	}
 	for ; s.indexed < len(s.Files); s.indexed++ {
-		at := strings.TrimPrefix(s.Files[s.indexed].Path, fsm.CodeInsideDir+"/")
+		at := strings.TrimPrefix(s.Files[s.indexed].Path, codepath.InsideDir+"/")
 		for ; at != "." && !s.paths[at]; at = path.Dir(at) {
 			s.paths[at] = true
 		}
@@ -167,7 +167,7 @@ func (s *Snapshot) local(name string) string { return filepath.Join(s.dir, filep
 // linkInside makes runs read a path of the tree from its original location.
 func (s *Snapshot) linkInside(name string) {
 	s.linked[name] = true
-	s.link(path.Join(fsm.CodeInsideDir, name), filepath.ToSlash(s.local(name)))
+	s.link(path.Join(codepath.InsideDir, name), filepath.ToSlash(s.local(name)))
 }
 
 // behindLink reports whether a path is at or below one that linkInside has linked. Git lists the
@@ -193,7 +193,7 @@ func (s *Snapshot) links() {
 		if f.Link == "" {
 			continue
 		}
-		if !path.IsAbs(f.Link) && fsm.LeadsOut(f.Path, f.Link) {
+		if !path.IsAbs(f.Link) && codepath.LeadsOut(f.Path, f.Link) {
 			f.Link = filepath.ToSlash(filepath.Join(s.dir, filepath.FromSlash(path.Dir(f.Path)), filepath.FromSlash(f.Link)))
 		}
 		if _, err := os.Stat(filepath.Join(s.dir, filepath.FromSlash(f.Path))); err != nil {
@@ -249,7 +249,7 @@ func (s *Snapshot) leftOut(ctx context.Context, mentioned, with, above []string)
 			if err := s.add(ctx, s.dir, name); err != nil {
 				return err
 			}
-		case needed || info.IsDir() && fsm.IsDataName(path.Base(name)):
+		case needed || info.IsDir() && codepath.IsDataName(path.Base(name)):
 			s.linkInside(name)
 			s.notePlace(name, "%s is ignored by git and not uploaded; runs read it from %s on machines where that path exists", name, at)
 		case inData[name]:
@@ -333,7 +333,7 @@ func isLitter(name string) bool {
 // emptyFile returns the placeholder that represents an empty directory.
 func emptyFile(dir string) api.CodeFile {
 	const sha256OfNothing = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
-	return api.CodeFile{Path: path.Join(dir, fsm.CodeEmptyFile), SHA256: sha256OfNothing}
+	return api.CodeFile{Path: path.Join(dir, codepath.EmptyFile), SHA256: sha256OfNothing}
 }
 
 // emptyDirectories ships the empty directories that are neither tracked nor ignored.

@@ -13,7 +13,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/codepath"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/fsm/spec/charset"
 	"github.com/deveronica/cvlab/ui/api"
@@ -91,7 +91,7 @@ func (c *scriptConverter) scan(commands string) {
 func (c *scriptConverter) read(f api.CodeFile) []byte {
 	name, ext := path.Base(f.Path), path.Ext(f.Path)
 	shell := c.sourced[name] && ext != ".py" || slices.Contains([]string{".sh", ".bash", ".zsh", ".sbatch", ".slurm", ".mk"}, ext) || strings.EqualFold(name, "Makefile")
-	if f.Link != "" || f.Size == 0 || f.Size > maxConverted || strings.HasPrefix(f.Path, fsm.CodeGitDir+"/") || !shell && ext != "" && ext != ".py" && !f.Executable && !c.executed[name] {
+	if f.Link != "" || f.Size == 0 || f.Size > maxConverted || strings.HasPrefix(f.Path, codepath.GitDir+"/") || !shell && ext != "" && ext != ".py" && !f.Executable && !c.executed[name] {
 		return nil
 	}
 	file, err := c.s.Open(f)

@@ -15,6 +15,7 @@ import (
 	"github.com/aymanbagabas/go-udiff"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/codepath"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/present"
@@ -52,7 +53,7 @@ func (s *Service) Diff(r *http.Request, presenter *present.Presenter, a, b *fsm.
 	all := changes(treeA.Files, treeB.Files)
 	// The same code in two checkouts differs only in its origin.
 	out.Same = out.A == out.B && scriptA == scriptB && len(all) > 0 && !slices.ContainsFunc(all, func(c [2]api.CodeFile) bool {
-		return !strings.HasPrefix(cmp.Or(c[0].Path, c[1].Path), fsm.CodeOriginDir+"/")
+		return !strings.HasPrefix(cmp.Or(c[0].Path, c[1].Path), codepath.OriginDir+"/")
 	})
 	for _, c := range all {
 		if strings.HasPrefix(cmp.Or(c[0].Path, c[1].Path), api.CodeOwnFiles) {

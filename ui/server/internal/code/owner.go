@@ -12,6 +12,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/credential"
+	"github.com/deveronica/cvlab/fsm/lib/codepath"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
@@ -99,7 +100,7 @@ func (s *Service) Readable(r *http.Request, digest string) (c *api.CodeSnapshot,
 	part := *whole
 	part.Files = slices.DeleteFunc(slices.Clone(whole.Files), func(f api.CodeFile) bool {
 		// May contain their earlier content.
-		return slices.Contains(names, f.Path) || strings.HasPrefix(f.Path, fsm.CodeGitDir+"/")
+		return slices.Contains(names, f.Path) || strings.HasPrefix(f.Path, codepath.GitDir+"/")
 	})
 	part.Owner = ""
 	part.Diff = credential.WithoutFiles(whole.Diff, func(name, patch string) bool {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/codepath"
 	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/fsm/spec/pathref"
 	"github.com/deveronica/cvlab/ui/api"
@@ -43,12 +44,12 @@ func (s *Service) LocatePlaces(ctx context.Context, asked *fsm.Spec) {
 
 // nameInTree returns the path of dir relative to the code's root, if f is a link that reveals it.
 func nameInTree(f api.CodeFile, dir string) string {
-	name, inside := strings.CutPrefix(f.Path, fsm.CodeInsideDir+"/")
-	if beside, ok := strings.CutPrefix(name, fsm.CodeBesideDir+"/"); ok {
+	name, inside := strings.CutPrefix(f.Path, codepath.InsideDir+"/")
+	if beside, ok := strings.CutPrefix(name, codepath.BesideDir+"/"); ok {
 		name = "../" + beside
 	}
 	switch {
-	case !path.IsAbs(f.Link) || subpath.Within(name, fsm.CodeOriginDir):
+	case !path.IsAbs(f.Link) || subpath.Within(name, codepath.OriginDir):
 	case subpath.Within(dir, f.Link):
 		return name + dir[len(f.Link):]
 	case inside && subpath.Within(f.Link, dir) && strings.HasSuffix(name, f.Link[len(dir):]): // dir is partly shipped

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/runs"
-	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/codepath"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/server/internal/output"
 )
@@ -47,7 +47,7 @@ func (x *run) writePart(p api.ExportedPart, ref runs.Ref) {
 			x.noteAs(api.ExportUnstorable, to)
 		case f.Link == "":
 			x.writeFile(to, ref, name, f.PrivateMode())
-		case fsm.LeadsOut(name, f.Link): // careful programs would refuse the whole archive
+		case codepath.LeadsOut(name, f.Link): // careful programs would refuse the whole archive
 			x.noteAs(api.ExportLink, to)
 		default:
 			x.write(&tar.Header{Name: to, Typeflag: tar.TypeSymlink, Linkname: runs.UnescapePath(f.Link)}, strings.NewReader(""))

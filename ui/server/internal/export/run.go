@@ -18,6 +18,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/credential"
+	"github.com/deveronica/cvlab/fsm/lib/codepath"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/ui/api"
@@ -175,7 +176,7 @@ func (x *run) writeCode(digest string) {
 		}
 		if f.Link != "" {
 			h.Typeflag, h.Linkname = tar.TypeSymlink, f.Link
-			if !fsm.LeadsOut(f.Path, f.Link) {
+			if !codepath.LeadsOut(f.Path, f.Link) {
 				x.write(h, strings.NewReader(""))
 			}
 			continue

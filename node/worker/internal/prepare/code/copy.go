@@ -16,6 +16,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/codepath"
 	"github.com/deveronica/cvlab/fsm/spec/pathref"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 )
@@ -61,10 +62,10 @@ func complete(dir string, reach reach) error {
 	}
 	defer root.Close()
 	for _, f := range list.Files {
-		beside, isBeside := strings.CutPrefix(f.Path, fsm.CodeBesideDir+"/")
-		inside, isInside := strings.CutPrefix(f.Path, fsm.CodeInsideDir+"/")
+		beside, isBeside := strings.CutPrefix(f.Path, codepath.BesideDir+"/")
+		inside, isInside := strings.CutPrefix(f.Path, codepath.InsideDir+"/")
 		switch {
-		case path.Dir(f.Path) == fsm.CodeOriginDir:
+		case path.Dir(f.Path) == codepath.OriginDir:
 		case isBeside && !strings.Contains(beside, "/") && path.IsAbs(f.Link):
 			err = linkBeside(filepath.Join(filepath.Dir(dir), beside), f.Link, reach)
 		case isInside && path.IsAbs(f.Link):
@@ -72,19 +73,19 @@ func complete(dir string, reach reach) error {
 			if to, err = reach(f.Link); err == nil {
 				err = linkIn(root, inside, to)
 			}
-		case f.Link != "" && fsm.LeadsOut(f.Path, f.Link):
+		case f.Link != "" && codepath.LeadsOut(f.Path, f.Link):
 			err = linkIn(root, f.Path, f.Link)
-		case path.Base(f.Path) == fsm.CodeEmptyFile:
+		case path.Base(f.Path) == codepath.EmptyFile:
 			err = root.Remove(f.Path)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	if _, err := root.Lstat(fsm.CodeGitDir); err != nil {
+	if _, err := root.Lstat(codepath.GitDir); err != nil {
 		return nil
 	}
-	return root.Rename(fsm.CodeGitDir, ".git")
+	return root.Rename(codepath.GitDir, ".git")
 }
 
 // Prestart updates the file times in the git index of a run's copy. Otherwise git would try to
@@ -130,7 +131,7 @@ type reach func(to string) (string, error)
 func (c *Hook) reachAs(as *account.Account) reach {
 	return func(to string) (string, error) {
 		there := as.Try(func() error { _, err := os.Stat(to); return err }) == nil
-		if there || !path.IsAbs(to) || !fsm.IsDataName(path.Base(to)) {
+		if there || !path.IsAbs(to) || !codepath.IsDataName(path.Base(to)) {
 			return to, nil
 		}
 		sum := sha256.Sum256([]byte(to))

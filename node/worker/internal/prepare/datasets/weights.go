@@ -14,6 +14,7 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/executor/lib/places"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/codepath"
 	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
@@ -151,7 +152,7 @@ func (v *provision) listCached(d *dataset) (entries []cached, _ error) {
 		case e.IsDir():
 			c.link = ""
 		case e.Type() == fs.ModeSymlink:
-			if to, err := root.Readlink(name); err == nil && !fsm.LeadsOut(below, to) {
+			if to, err := root.Readlink(name); err == nil && !codepath.LeadsOut(below, to) {
 				c.link = to
 			}
 		case !e.Type().IsRegular():

@@ -18,6 +18,7 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/executor/lib/places"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/codepath"
 	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
@@ -60,7 +61,7 @@ func (h *Hook) listSupplied(_ context.Context, o hook.Request, res *start) error
 // findSupplied returns a manifest of the entries of a run directory that have an origin.
 func (h *Hook) findSupplied(run runRoot, s *fsm.Spec, originOf func(string, fs.FileInfo) runs.Origin) (*runs.Inputs, error) {
 	in := &runs.Inputs{Files: map[string]runs.Input{}}
-	if s.Code != "" && fsutil.IsDir(filepath.Join(h.code.Unpacked(s.Code), fsm.CodeGitDir)) {
+	if s.Code != "" && fsutil.IsDir(filepath.Join(h.code.Unpacked(s.Code), codepath.GitDir)) {
 		in.Git = layout.CodeDir + "/.git"
 	}
 	return in, run.walk(".", func(name string, d fs.DirEntry, err error) error {

@@ -1,4 +1,6 @@
-package fsm
+// Package codepath gives the paths in a tree of shipped code their meaning, on which the CLI and
+// the machines must agree.
+package codepath
 
 import (
 	"path"
@@ -10,17 +12,17 @@ import (
 // Reserved names in a tree of shipped code. The CLI adds them, and each machine turns them into the
 // files that a run sees.
 const (
-	// CodeEmptyFile is the placeholder in an empty directory.
-	CodeEmptyFile = ".cvlab-empty"
-	// CodeGitDir becomes .git in a run's copy.
-	CodeGitDir = ".cvlab/git"
-	// CodeBesideDir holds links to siblings of the tree, which also appear next to a run's copy.
-	CodeBesideDir = ".cvlab/beside"
-	// CodeInsideDir holds links to paths in the tree that are not shipped, such as its data.
-	CodeInsideDir = ".cvlab/inside"
-	// CodeOriginDir holds links that record where the tree was taken; see pathref.Origin. They do not
+	// EmptyFile is the placeholder in an empty directory.
+	EmptyFile = ".cvlab-empty"
+	// GitDir becomes .git in a run's copy.
+	GitDir = ".cvlab/git"
+	// BesideDir holds links to siblings of the tree, which also appear next to a run's copy.
+	BesideDir = ".cvlab/beside"
+	// InsideDir holds links to paths in the tree that are not shipped, such as its data.
+	InsideDir = ".cvlab/inside"
+	// OriginDir holds links that record where the tree was taken; see pathref.Origin. They do not
 	// appear in a run's copy.
-	CodeOriginDir = ".cvlab/origin"
+	OriginDir = ".cvlab/origin"
 )
 
 // LeadsOut reports whether a symlink points outside its tree. Both paths are slash-separated.
