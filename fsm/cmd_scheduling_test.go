@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/forecast"
 )
 
 // The integer arithmetic follows the exponential function, both while an attempt runs and after it
@@ -35,42 +36,42 @@ func TestUsageDecays(t *testing.T) {
 func TestForecastsLearn(t *testing.T) {
 	const m = time.Minute
 	l := foundedAs(t, fsm.Newest)
-	expect := func(id uint64, basis fsm.Basis, low, expected, high time.Duration) {
+	expect := func(id uint64, basis forecast.Basis, low, expected, high time.Duration) {
 		t.Helper()
 		v, e := l.state.View(), l.experiment(id)
 		got := v.Forecaster().Waiting(e, v.Batch(e.Batch))
 		if e.Status == fsm.Running {
 			got = v.Forecaster().Running(v.Attempt(e.Token), v.Batch(e.Batch), l.now)
 		}
-		got = fsm.Forecast{Low: got.Low.Round(m), Expected: got.Expected.Round(m), High: got.High.Round(m), Basis: got.Basis}
-		if want := (fsm.Forecast{Low: low, Expected: expected, High: high, Basis: basis}); got != want {
+		got = forecast.Forecast{Low: got.Low.Round(m), Expected: got.Expected.Round(m), High: got.High.Round(m), Basis: got.Basis}
+		if want := (forecast.Forecast{Low: low, Expected: expected, High: high, Basis: basis}); got != want {
 			t.Errorf("got %+v, want %+v", got, want)
 		}
 	}
 	l.submitFor("ana", 10, 100*m)
-	expect(1, fsm.BasisLimit, 10*m, 100*m, 100*m)
+	expect(1, forecast.BasisLimit, 10*m, 100*m, 100*m)
 	l.runFor(1, 20*m)
-	expect(2, fsm.BasisSweep, 10*m, 20*m, 40*m)
+	expect(2, forecast.BasisSweep, 10*m, 20*m, 40*m)
 	l.runFor(2, 40*m)
 	l.runFor(3, 60*m)
-	expect(l.submitFor("ana", 1, 0), fsm.BasisProgram, 15*m, 40*m, 80*m)
+	expect(l.submitFor("ana", 1, 0), forecast.BasisProgram, 15*m, 40*m, 80*m)
 	// By the fraction of the limit that ana uses.
-	expect(l.submitFor("ana", 1, 1000*m), fsm.BasisProgram, 150*m, 400*m, 800*m)
+	expect(l.submitFor("ana", 1, 1000*m), forecast.BasisProgram, 150*m, 400*m, 800*m)
 	stranger := l.submitFor("bob", 1, 0)
-	expect(stranger, fsm.BasisNone, 6*m, 60*m, 600*m)
+	expect(stranger, forecast.BasisNone, 6*m, 60*m, 600*m)
 
 	token := l.run(4, "a", "a-1")
 	l.now = l.now.Add(50 * m)
-	expect(4, fsm.BasisSweep, 0, 10*m, 30*m) // only one of the three took longer than this
+	expect(4, forecast.BasisSweep, 0, 10*m, 30*m) // only one of the three took longer than this
 	l.ok(&fsm.Measure{Node: "a", Runs: []fsm.Measured{{Token: token, Results: fsm.Results{Fraction: 0.625}}}})
-	expect(4, fsm.BasisProgress, 27*m, 30*m, 33*m)
+	expect(4, forecast.BasisProgress, 27*m, 30*m, 33*m)
 	l.now = l.now.Add(40 * m)
-	expect(4, fsm.BasisProgress, 0, 10*m, 10*m) // overdue, capped at its limit
+	expect(4, forecast.BasisProgress, 0, 10*m, 10*m) // overdue, capped at its limit
 
 	for id := uint64(5); id < 10; id++ {
 		l.runFor(id, 40*m)
 	}
-	expect(stranger, fsm.BasisProject, 18*m, 40*m, 68*m)
+	expect(stranger, forecast.BasisProject, 18*m, 40*m, 68*m)
 }
 
 func (l *lab) refuses(c fsm.Command, code string) {

@@ -1,70 +1,19 @@
 package fsm
 
 import (
-	"cmp"
 	"slices"
 	"time"
+
+	"github.com/deveronica/cvlab/fsm/forecast"
 )
 
-// Basis specifies the data that a forecast is based on.
-type Basis string
-
-// Values of Basis, most informative first.
-const (
-	BasisProgress Basis = "progress"
-	BasisSweep    Basis = "sweep"
-	BasisProgram  Basis = "program"
-	BasisPerson   Basis = "person"
-	BasisProject  Basis = "project"
-	BasisLimit    Basis = "limit"
-	BasisNone     Basis = "" // a guess: usable for ordering, but not to be shown or relied on
-)
-
-// enough returns the number of earlier runs that a forecast needs. The less similar the runs, the
-// more are needed.
-func (b Basis) enough() int {
-	switch b {
-	case BasisSweep:
-		return 1
-	case BasisProgram:
-		return 3
-	}
-	return 8
-}
-
-// Forecast estimates a remaining run time. Expected is the median, and about 80% of cases fall
-// between Low and High.
-type Forecast struct {
-	Low, Expected, High time.Duration
-	Basis               Basis
-	// Overrun is set if the run has taken far longer than its forecast allowed.
-	Overrun bool `json:",omitempty"`
-	// rough is set if the earlier runs say little about this one.
-	rough bool
-	// scaled is set if it is the fraction of the time limit that earlier runs used.
-	scaled bool
-}
-
-// Reliable reports whether a forecast is good enough to be shown: it is based on progress, a sweep,
-// a program whose runs take similar times or a time limit, and has not been overrun.
-func (f Forecast) Reliable() bool { return f.Basis != BasisNone && !f.rough && !f.Overrun }
-
-const (
-	// unknownRun is the run time assumed when nothing is known.
-	unknownRun = time.Hour
-	// longestRun bounds forecasts, so that their sums cannot overflow.
-	longestRun = 365 * 24 * time.Hour
-	// overrunGrace is the least time by which a run must exceed its forecast to have overrun it.
-	overrunGrace = 15 * time.Second
-)
-
-// Forecaster computes forecasts from one view. It uses integer arithmetic, so that every machine
-// gets the same result. It is not safe for concurrent use.
+// Forecaster finds in one view the progress and the earlier runs from which package forecast
+// estimates run times. It is not safe for concurrent use.
 type Forecaster struct {
 	view     View
-	families map[family]*runTimes
+	families map[family]*forecast.History
 	// beyondSweep caches the nearest family of each program, with and without a GPU.
-	beyondSweep [2]map[family]*runTimes
+	beyondSweep [2]map[family]*forecast.History
 	// singles caches the forecasts of first attempts that are not part of a sweep.
 	singles map[single]rankedForecast
 	// lastSingle is the most recently requested key of singles.
@@ -73,11 +22,11 @@ type Forecaster struct {
 	// lastBatch and last cache the latest lookup, since adjacent queue entries usually share a
 	// batch.
 	lastBatch *Batch
-	last      *runTimes
+	last      *forecast.History
 	// silent caches siblings.silent by batch ID.
 	silent map[uint64][]time.Duration
 	// observed holds the measurements passed to Observe.
-	observed map[Token]projection
+	observed map[Token]forecast.Projection
 }
 
 // single holds all inputs to the forecast of a first attempt outside a sweep.
@@ -86,28 +35,23 @@ type single struct {
 	timeLimit Duration
 }
 
-// runTimes is the sorted history of a family.
-type runTimes struct {
-	basis   Basis
-	ran     []Millis
-	ofLimit []Millis // millionths of the time limit, for runs that had one
-	memory  []uint64 // for runs where it was measured
-}
-
 // Forecaster returns a Forecaster for this view.
 func (v View) Forecaster() *Forecaster {
 	return &Forecaster{
-		view: v, families: map[family]*runTimes{}, beyondSweep: [2]map[family]*runTimes{{}, {}}, singles: map[single]rankedForecast{},
-		silent: map[uint64][]time.Duration{},
+		view:        v,
+		families:    map[family]*forecast.History{},
+		beyondSweep: [2]map[family]*forecast.History{{}, {}},
+		singles:     map[single]rankedForecast{},
+		silent:      map[uint64][]time.Duration{},
 	}
 }
 
 // nearest returns the closest family of a batch that has enough runs, or nil if there is none.
-func (f *Forecaster) nearest(b *Batch) *runTimes {
+func (f *Forecaster) nearest(b *Batch) *forecast.History {
 	if b == f.lastBatch {
 		return f.last
 	}
-	f.lastBatch, f.last = b, f.timesOf(b, BasisSweep)
+	f.lastBatch, f.last = b, f.historyOf(b, forecast.BasisSweep)
 	if f.last != nil || b.Spec.Interactive {
 		return f.last
 	}
@@ -115,75 +59,58 @@ func (f *Forecaster) nearest(b *Batch) *runTimes {
 	if b.Spec.Device.Kind == DeviceCPU {
 		found = f.beyondSweep[1]
 	}
-	program, _ := b.family(BasisProgram)
-	times, known := found[program]
+	program, _ := b.family(forecast.BasisProgram)
+	similar, known := found[program]
 	if !known {
-		times = cmp.Or(f.timesOf(b, BasisProgram), f.timesOf(b, BasisPerson), f.timesOf(b, BasisProject))
-		found[program] = times
+		for _, basis := range []forecast.Basis{forecast.BasisProgram, forecast.BasisPerson, forecast.BasisProject} {
+			similar = f.historyOf(b, basis)
+			if similar != nil {
+				break
+			}
+		}
+		found[program] = similar
 	}
-	f.last = times
-	return times
+	f.last = similar
+	return similar
 }
 
-func (f *Forecaster) timesOf(b *Batch, basis Basis) *runTimes {
+func (f *Forecaster) historyOf(b *Batch, basis forecast.Basis) *forecast.History {
 	key, has := b.family(basis)
 	if !has {
 		return nil
 	}
-	times, known := f.families[key]
+	similar, known := f.families[key]
 	if !known {
-		var samples []sample
+		var samples []forecast.Sample
 		if h := f.view.histories.get(key); h != nil {
-			samples = h.Samples
+			samples = h.forecastSamples()
 		}
-		if basis == BasisSweep && len(samples) < maxSamples {
+		if basis == forecast.BasisSweep && len(samples) < maxSamples {
 			running := f.siblingsOf(b)
-			samples = slices.Concat(samples, running.paced)
+			samples = append(samples, running.paced...)
 			if len(running.silent) > 0 {
 				f.silent[b.ID] = running.silent
 			}
 		}
-		times = sortedTimes(samples, basis)
-		f.families[key] = times
+		similar = forecast.NewHistory(basis, samples)
+		f.families[key] = similar
 	}
-	return times
-}
-
-func sortedTimes(samples []sample, basis Basis) *runTimes {
-	if len(samples) < basis.enough() {
-		return nil
-	}
-	times := &runTimes{basis: basis, ran: make([]Millis, 0, len(samples)), ofLimit: make([]Millis, 0, len(samples))}
-	for _, s := range samples {
-		times.ran = append(times.ran, s.Ran)
-		if s.Limit > 0 {
-			times.ofLimit = append(times.ofLimit, min(s.Ran, s.Limit)*million/s.Limit)
-		}
-		if s.Memory > 0 {
-			times.memory = append(times.memory, s.Memory)
-		}
-	}
-	slices.Sort(times.ran)
-	slices.Sort(times.ofLimit)
-	return times
+	return similar
 }
 
 // Waiting forecasts the run time of an experiment's next attempt.
-func (f *Forecaster) Waiting(e *Experiment, b *Batch) Forecast {
-	from, limit := f.view.resumesFrom(e), e.LimitLeft(b.Spec.TimeLimit)
-	if c, known := f.projectionAfter(from); known {
-		return c.left(0).within(limit, 0)
+func (f *Forecaster) Waiting(e *Experiment, b *Batch) forecast.Forecast {
+	from := f.view.resumesFrom(e)
+	limit := time.Duration(e.LimitLeft(b.Spec.TimeLimit))
+	if p, known := f.projectionAfter(from); known {
+		return p.Left(0).Within(limit, 0)
 	}
-	times := f.nearest(b)
-	forecast := times.left(b.Spec.TimeLimit, f.view.workUpTo(from))
-	if silent := f.silent[b.ID]; from.attempt == nil && len(silent) > 0 {
-		samples := 0
-		if forecast.Basis == BasisSweep {
-			samples = len(times.ran)
-		}
-		forecast = forecast.outlasted(silent, samples)
+	similar := f.nearest(b)
+	left := similar.Left(time.Duration(b.Spec.TimeLimit), f.view.workUpTo(from))
+	if from.attempt == nil {
+		left = left.Outlasted(f.silent[b.ID], similar)
 	}
-	return forecast.within(limit, 0)
+	return left.Within(limit, 0)
 }
 
 // queued is like rankedForecastOf, but usually avoids reading the experiment or its batch.
@@ -205,12 +132,14 @@ func (f *Forecaster) queued(q *queueEntry) rankedForecast {
 }
 
 // Running forecasts the remaining run time of an open attempt.
-func (f *Forecaster) Running(a *Attempt, b *Batch, now time.Time) Forecast {
-	ran, limit := a.Age(now), a.LimitLeft(b.Spec.TimeLimit)
-	if c, known := f.projectionOf(a); known {
-		return c.left(ran).within(limit, ran)
+func (f *Forecaster) Running(a *Attempt, b *Batch, now time.Time) forecast.Forecast {
+	ran := a.Age(now)
+	limit := time.Duration(a.LimitLeft(b.Spec.TimeLimit))
+	if p, known := f.projectionOf(a); known {
+		return p.Left(ran).Within(limit, ran)
 	}
-	return f.nearest(b).left(b.Spec.TimeLimit, ran+f.view.workUpTo(f.view.resumedFrom(a))).within(limit, ran)
+	worked := ran + f.view.workUpTo(f.view.resumedFrom(a))
+	return f.nearest(b).Left(time.Duration(b.Spec.TimeLimit), worked).Within(limit, ran)
 }
 
 // Age returns how long an open attempt has been running.
@@ -221,74 +150,161 @@ func (a *Attempt) Age(now time.Time) time.Duration {
 	return min(longestRun, max(0, now.Sub(a.StartedAt)))
 }
 
-// left forecasts from the earlier runs that took longer than this one has worked. If they and this
-// run have time limits, it uses the fraction of the limit that they consumed, because users know
-// which of their runs are long and each leaves a characteristic margin.
-func (times *runTimes) left(timeLimit Duration, worked time.Duration) Forecast {
-	// Run times are heavy-tailed: a long run lasts about as long again.
-	guess := max(unknownRun, worked)
-	unknown := Forecast{Low: guess / 10, Expected: guess, High: 10 * guess}
-	if times == nil {
-		return unknown
-	}
-	samples, unit, scaled := times.ran, time.Millisecond, false
-	if limit := min(longestRun, time.Duration(timeLimit)); limit >= time.Second && len(times.ofLimit) >= times.basis.enough() {
-		samples, unit, scaled = times.ofLimit, limit/million, true
-	}
-	passed, _ := slices.BinarySearch(samples, Millis(worked/unit))
-	left := func(s Millis) time.Duration { return max(0, time.Duration(s)*unit-worked) }
-	all, rough := Millis(len(samples)), times.rough(samples, unit)
-	if passed == len(samples) {
-		// The run is overdue. The longer it is overdue, the longer it is expected to take.
-		longest := time.Duration(samples[passed-1]) * unit
-		over := max(worked/10, worked-longest)
-		overrun := !rough && worked-longest > longest/time.Duration(all)+max(longest/4, overrunGrace)
-		return Forecast{Low: over / 10, Expected: over, High: 10 * over, Basis: times.basis, Overrun: overrun, rough: rough, scaled: scaled}
-	}
-	samples = samples[passed:]
-	n := len(samples)
-	outside := max(0, (n+1)/10-1)
-	// A few samples understate the spread, so widen it: a single sample yields half to twice its
-	// time.
-	return Forecast{
-		Low: left(samples[outside] * all / (all + 1)), Expected: left(samples[n/2]), High: left(samples[n-1-outside] * (all + 1) / all),
-		Basis: times.basis, rough: rough, scaled: scaled,
-	}
-}
-
-// rough reports whether a family's sorted samples say little about its next run. The runs of a user
-// or project have nothing in common, and one program may serve for both tests and trainings.
-func (times *runTimes) rough(samples []Millis, unit time.Duration) bool {
-	if times.basis != BasisProgram {
-		return times.basis != BasisSweep
-	}
-	outside := max(0, (len(samples)+1)/10-1)
-	low, high := time.Duration(samples[outside])*unit, time.Duration(samples[len(samples)-1-outside])*unit
-	return high > max(time.Minute, consistent*low)
-}
-
-// consistent is the greatest ratio between the long and the short runs of a predictable program.
-const consistent = 8
-
-// within caps a forecast at the time limit, which is also the forecast when nothing else is known.
-func (f Forecast) within(timeLimit Duration, ran time.Duration) Forecast {
-	most := longestRun
-	if timeLimit > 0 {
-		most = min(most, max(0, time.Duration(timeLimit)-ran))
-		if f.Basis == BasisNone {
-			return Forecast{Low: most / 10, Expected: most, High: most, Basis: BasisLimit}
-		}
-	}
-	f.Low, f.Expected, f.High = min(f.Low, most), min(f.Expected, most), min(f.High, most)
-	return f
-}
-
 // Memory returns the peak GPU memory of earlier runs of a batch's sweep or program, or 0 if it is
 // unknown.
-func (f *Forecaster) Memory(b *Batch) uint64 {
-	times := f.nearest(b)
-	if times == nil || times.basis != BasisSweep && times.basis != BasisProgram || len(times.memory) < times.basis.enough() {
-		return 0
+func (f *Forecaster) Memory(b *Batch) uint64 { return f.nearest(b).Memory() }
+
+// Observe makes f use the speed that an open attempt's machine has just measured, in place of the
+// coarser reports in the state. It must be called before the first forecast.
+func (f *Forecaster) Observe(a *Attempt, s forecast.Speed, now time.Time) {
+	p, valid := forecast.FromSpeed(s, a.Age(now))
+	if !valid {
+		return
 	}
-	return slices.Max(times.memory)
+	if f.observed == nil {
+		f.observed = map[Token]forecast.Projection{}
+	}
+	f.observed[a.Token] = p
+}
+
+// projectionOf extrapolates an attempt's progress. Until a resumed attempt has a speed of its own,
+// it is assumed to be as fast as the one before. It returns false if there is no progress to go by.
+func (f *Forecaster) projectionOf(a *Attempt) (forecast.Projection, bool) {
+	if p, ok := f.observed[a.Token]; ok {
+		return p, true
+	}
+	if a.Pace != nil {
+		if p, ok := forecast.FromProgress(a.Pace.First.progress(), a.Pace.Newest.progress()); ok {
+			return p, true
+		}
+	}
+	p, ok := f.projectionAfter(f.view.resumedFrom(a))
+	if ok && a.Pace != nil { // this also covers a program that has started over
+		p = p.At(a.Pace.Newest.progress())
+	}
+	return p, ok
+}
+
+// projectionAfter returns the projection of an attempt that resumes at a point.
+func (f *Forecaster) projectionAfter(from resumePoint) (forecast.Projection, bool) {
+	if from.attempt == nil {
+		return forecast.Projection{}, false
+	}
+	p, ok := f.projectionOf(from.attempt)
+	if from.anew {
+		return p.At(forecast.Progress{}), ok
+	}
+	return p.ResumedAt(from.age()), ok
+}
+
+// resumePoint is the moment in an earlier attempt from which a later one continues. The zero value
+// is the start of a first attempt.
+type resumePoint struct {
+	attempt *Attempt
+	at      time.Time // zero for the attempt's end
+	// anew is set if none of the attempt's work is kept.
+	anew bool
+}
+
+// age returns how long the attempt had run at the point. Its later work is lost.
+func (p resumePoint) age() time.Duration {
+	end := p.attempt.EndedAt
+	if p.at.After(p.attempt.StartedAt) && p.at.Before(end) {
+		end = p.at
+	}
+	return min(longestRun, max(0, end.Sub(p.attempt.StartedAt)))
+}
+
+// lastRun returns the newest attempt up to token that has run and ended, or nil.
+func (v View) lastRun(token Token) *Attempt {
+	a := v.Attempt(token)
+	for a != nil && (a.StartedAt.IsZero() || a.Open()) {
+		a = v.Attempt(a.Previous)
+	}
+	return a
+}
+
+// resumedFrom returns the point from which an attempt continued.
+func (v View) resumedFrom(a *Attempt) resumePoint {
+	if a.Number == 1 {
+		return resumePoint{}
+	}
+	if a.State == AttemptAssigned {
+		return v.resumesFrom(v.Experiment(a.Experiment))
+	}
+	last := v.lastRun(a.Previous)
+	switch {
+	case last == nil || a.Verdict == VerdictStartedOver || !a.Continues():
+		return resumePoint{attempt: last, anew: true}
+	case a.Resumed != nil && last.Class != ClassPaused:
+		return resumePoint{attempt: v.lastRun(a.Resumed.Token), at: a.ResumedAt}
+	}
+	return resumePoint{attempt: last, anew: a.Verdict != VerdictResumed && !v.continuesFromFiles(last)}
+}
+
+// resumesFrom returns the point from which an experiment's next attempt is expected to continue.
+func (v View) resumesFrom(e *Experiment) resumePoint {
+	if e == nil || e.Attempts == 0 {
+		return resumePoint{}
+	}
+	last := v.lastRun(e.Token)
+	if last == nil || e.ResumeMode(v.Spec(e)) == ResumeClean || last.Verdict == VerdictStartedOver {
+		return resumePoint{attempt: last, anew: true}
+	}
+	if saved := v.Checkpoints(e.ID); len(saved) > 0 && last.Class != ClassPaused {
+		return resumePoint{attempt: v.lastRun(saved[0].Token), at: saved[0].At}
+	}
+	return resumePoint{attempt: last, anew: !v.continuesFromFiles(last)}
+}
+
+// continuesFromFiles reports whether the attempt after a is expected to find a checkpoint among a's
+// files. Most programs do not publish theirs.
+func (v View) continuesFromFiles(a *Attempt) bool {
+	return a.Class == ClassPaused || v.Resumable(v.Experiment(a.Experiment)).OK()
+}
+
+// workUpTo returns the run time that has gone into a point, across attempts.
+func (v View) workUpTo(p resumePoint) (work time.Duration) {
+	for ; p.attempt != nil && !p.anew; p = v.resumedFrom(p.attempt) {
+		work = min(longestRun, work+p.age())
+	}
+	return work
+}
+
+// siblingScan bounds the search for a sweep's running experiments. A sweep that has started more
+// has a history instead.
+const siblingScan = 256
+
+// siblings describes the running experiments of a sweep.
+type siblings struct {
+	// paced holds the total run similar of those that report progress.
+	paced []forecast.Sample
+	// silent holds how long the others have worked, in ascending order.
+	silent []time.Duration
+}
+
+// siblingsOf returns the running experiments of a batch's sweep. They matter because the first runs
+// to finish are the shortest, and because a long sweep has no history for hours.
+func (f *Forecaster) siblingsOf(b *Batch) (s siblings) {
+	for i := range min(b.Count, siblingScan) {
+		e := f.view.Experiment(b.Member(i))
+		if e == nil || e.Status == Pending && e.Attempts == 0 && e.Moved == NotMoved {
+			break // sweeps start in order
+		}
+		a := f.view.Attempt(e.Token)
+		if e.Status.Ended() || a == nil || a.StartedAt.IsZero() {
+			continue
+		}
+		before := f.view.workUpTo(f.view.resumedFrom(a))
+		if p, ok := f.projectionOf(a); ok {
+			total := min(longestRun, before+p.End())
+			s.paced = append(s.paced, forecast.Sample{Ran: total, Limit: time.Duration(f.view.Spec(e).TimeLimit)})
+		} else if a.Open() {
+			s.silent = append(s.silent, before+a.Age(f.view.Time()))
+		} else {
+			s.silent = append(s.silent, before+resumePoint{attempt: a}.age())
+		}
+	}
+	slices.Sort(s.silent)
+	return s
 }

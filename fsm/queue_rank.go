@@ -1,6 +1,10 @@
 package fsm
 
-import "time"
+import (
+	"time"
+
+	"github.com/deveronica/cvlab/fsm/forecast"
+)
 
 // Constants of the rank. sched/DESIGN.md explains their values.
 const (
@@ -19,34 +23,29 @@ const (
 	veryLongAging = 3
 )
 
-// Informative reports whether the scheduler acts on a forecast: it is reliable, or at least derived
-// from the run's own time limit. Other forecasts would order and place runs by chance, which
-// shortens no wait and prolongs the longest.
-func (f Forecast) Informative() bool { return f.Reliable() || f.scaled && !f.Overrun }
-
 // rankedForecast holds a pending experiment's forecast and the length by which it is ranked.
 type rankedForecast struct {
-	Forecast Forecast
+	Forecast forecast.Forecast
 	length   time.Duration
 }
 
 func (f *Forecaster) rankedForecastOf(e *Experiment, b *Batch) rankedForecast {
-	forecast := f.Waiting(e, b)
-	return rankedForecast{forecast, f.length(e, b, forecast)}
+	left := f.Waiting(e, b)
+	return rankedForecast{left, f.length(e, b, left)}
 }
 
 // length returns the run time by which an experiment is ranked if it cannot be paused. No time limit
 // gives it a worse rank than omitting the limit would.
-func (f *Forecaster) length(e *Experiment, b *Batch, forecast Forecast) time.Duration {
+func (f *Forecaster) length(e *Experiment, b *Batch, left forecast.Forecast) time.Duration {
 	limit := b.Spec.TimeLimit
 	switch {
-	case limit == 0 && forecast.Reliable():
-		return min(long, forecast.Expected) // veryLongAging is only for runs with a limit
+	case limit == 0 && left.Reliable():
+		return min(long, left.Expected) // veryLongAging is only for runs with a limit
 	case limit == 0:
 		return long
 	}
-	length := forecast.Expected
-	if !forecast.Informative() {
+	length := left.Expected
+	if !left.Informative() {
 		length = min(longestRun, time.Duration(e.LimitLeft(limit)))
 	}
 	unlimited := *b

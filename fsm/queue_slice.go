@@ -1,6 +1,10 @@
 package fsm
 
-import "time"
+import (
+	"time"
+
+	"github.com/deveronica/cvlab/fsm/forecast"
+)
 
 // serviceFactor is the ratio of the time that a run of unknown length is assumed to go on to the
 // time that it has run. A new run is assumed to take half a slice.
@@ -16,7 +20,7 @@ type Contender struct {
 	*Experiment
 	Submission *Batch
 	// Forecast is its remaining run time, and Service the time that it has run in all attempts.
-	Forecast Forecast
+	Forecast forecast.Forecast
 	Service  time.Duration
 	// length is as in Queued, and 0 for a running experiment.
 	length time.Duration
@@ -81,7 +85,7 @@ func (r *Ranker) queuedLength(q *queueEntry, p rankedForecast) time.Duration {
 // progress or its sweep tells it, and otherwise a multiple of its service. A time limit or the
 // program's history can only shorten that, so withholding them gains nothing.
 func (r *Ranker) length(c Contender) time.Duration {
-	if f := c.Forecast; f.Reliable() && (f.Basis == BasisProgress || f.Basis == BasisSweep) {
+	if f := c.Forecast; f.Reliable() && (f.Basis == forecast.BasisProgress || f.Basis == forecast.BasisSweep) {
 		return min(long, f.Expected)
 	}
 	service := c.Service

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/deveronica/cvlab/fsm/forecast"
 )
 
 // family identifies similar runs: those of a sweep, of a user's program in a project, of a user, or
@@ -26,13 +28,13 @@ func (f family) compare(o family) int {
 // family returns the runs that a forecast with this basis uses, or false if the batch has no such
 // family. CPU-only work is excluded from the user and project families, since it does not predict
 // their training runs.
-func (b *Batch) family(basis Basis) (family, bool) {
+func (b *Batch) family(basis forecast.Basis) (family, bool) {
 	switch basis {
-	case BasisSweep:
+	case forecast.BasisSweep:
 		return family{Batch: b.ID}, b.Count > 1
-	case BasisProgram:
+	case forecast.BasisProgram:
 		return family{User: b.User, Project: b.Spec.ProjectName(), Program: b.Program}, true
-	case BasisPerson:
+	case forecast.BasisPerson:
 		return family{User: b.User}, b.Spec.Device.Kind != DeviceCPU
 	}
 	return family{Project: b.Spec.ProjectName()}, b.Spec.Device.Kind != DeviceCPU
@@ -54,6 +56,17 @@ type sample struct {
 	Memory uint64 `json:"memory,omitempty"` // as in GPULoad.Memory
 }
 
+func (h *history) forecastSamples() []forecast.Sample {
+	samples := make([]forecast.Sample, len(h.Samples))
+	for i, s := range h.Samples {
+		samples[i] = forecast.Sample{Ran: s.Ran.duration(), Limit: s.Limit.duration(), Memory: s.Memory}
+	}
+	return samples
+}
+
+// longestRun bounds run times and time limits, so that their sums cannot overflow.
+const longestRun = 365 * 24 * time.Hour
+
 // addSample records a run that completed or reached its time limit. A crash is no indication of how
 // long the work takes.
 func (t *tx) addSample(e *Experiment, a *Attempt) {
@@ -62,7 +75,7 @@ func (t *tx) addSample(e *Experiment, a *Attempt) {
 		return
 	}
 	s := sample{Ran: toMillis(t.view().worked(a)), Limit: toMillis(time.Duration(b.For(e).Spec.TimeLimit)), Memory: a.Load.Memory}
-	for _, basis := range []Basis{BasisSweep, BasisProgram, BasisPerson, BasisProject} {
+	for _, basis := range []forecast.Basis{forecast.BasisSweep, forecast.BasisProgram, forecast.BasisPerson, forecast.BasisProject} {
 		f, has := b.family(basis)
 		if !has {
 			continue
@@ -105,6 +118,10 @@ type Pace struct {
 type Reached struct {
 	After Millis `json:"after"`
 	Done  int64  `json:"done"`
+}
+
+func (r Reached) progress() forecast.Progress {
+	return forecast.Progress{Age: r.After.duration(), Done: r.Done}
 }
 
 const million = 1_000_000

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"time"
 	"unique"
+
+	"github.com/deveronica/cvlab/fsm/forecast"
 )
 
 // A plan reads a few fields of every queued or running experiment. Fetching thousands of large
@@ -106,7 +108,7 @@ func (f *tables) openPart(a *Attempt, node string) OpenPart {
 type Queued struct {
 	*Experiment
 	Submission *Batch
-	Forecast   Forecast
+	Forecast   forecast.Forecast
 	// These fields are copied from the experiment.
 	ID, Batch uint64
 	Priority  Priority

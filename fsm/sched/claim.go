@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/forecast"
 )
 
 // reserver withholds slots during one pass, for reservations and for pending experiments that would
@@ -103,7 +104,7 @@ const (
 func (c *claim) gapFor(q *fsm.Queued) time.Duration {
 	f := q.Forecast
 	switch limit := time.Duration(q.Submission.Spec.TimeLimit); {
-	case f.Basis == fsm.BasisProgress && f.Reliable(), f.Basis == fsm.BasisSweep && f.Reliable() && f.Expected >= smokeTest:
+	case f.Basis == forecast.BasisProgress && f.Reliable(), f.Basis == forecast.BasisSweep && f.Reliable() && f.Expected >= smokeTest:
 		return f.High
 	case c.reservation != nil && !f.Informative():
 		return unknownClearance

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/forecast"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
@@ -95,7 +96,7 @@ type estimator struct {
 
 // runTime is the remaining run time of an experiment. Its Basis is BasisNone if that is unknown.
 type runTime struct {
-	fsm.Forecast
+	forecast.Forecast
 	// basis is as in Estimate.
 	basis message.Message
 	// trouble is set if something is wrong with the run, which users need to know more than the
@@ -127,7 +128,7 @@ func newEstimator(in Input) *estimator {
 }
 
 // runTime returns the remaining run time of a run. f is used if its experiment is not in the state.
-func (es *estimator) runTime(r *run, f fsm.Forecast) runTime {
+func (es *estimator) runTime(r *run, f forecast.Forecast) runTime {
 	t, known := es.runTimes[r.experiment]
 	if known {
 		return t
@@ -144,11 +145,11 @@ func (es *estimator) runTime(r *run, f fsm.Forecast) runTime {
 		es.inspect(r, &t)
 	}
 	if t.trouble || !t.Reliable() {
-		t.Basis, t.Low = fsm.BasisNone, min(f.Low, f.Expected/10)
+		t.Basis, t.Low = forecast.BasisNone, min(f.Low, f.Expected/10)
 		if r.batch.Spec.TimeLimit > 0 {
-			t.Basis, t.Expected, t.High = fsm.BasisLimit, max(0, limit), max(0, limit)
+			t.Basis, t.Expected, t.High = forecast.BasisLimit, max(0, limit), max(0, limit)
 		}
-		if !t.trouble && (t.Basis == fsm.BasisLimit || !t.untimed) {
+		if !t.trouble && (t.Basis == forecast.BasisLimit || !t.untimed) {
 			t.basis = basisOf(t.Basis)
 		}
 	}
@@ -170,11 +171,11 @@ func (es *estimator) inspect(r *run, t *runTime) {
 			t.basis = message.New("plan.unknown_stalled", "experiment", r.experiment)
 			t.trouble, t.Overrun = true, false
 			return
-		case measured.Epochs > 0 && t.Basis == fsm.BasisProgress:
+		case measured.Epochs > 0 && t.Basis == forecast.BasisProgress:
 			t.basis = message.New("plan.basis_epochs", "epochs", measured.Epochs)
-		case t.Basis == fsm.BasisProgram && int64(t.Expected/shortEpoch) < int64(measured.EpochsLeft):
+		case t.Basis == forecast.BasisProgram && int64(t.Expected/shortEpoch) < int64(measured.EpochsLeft):
 			t.basis = message.New("activity.pace_unknown")
-			t.Basis = fsm.BasisNone
+			t.Basis = forecast.BasisNone
 			t.Overrun = false
 			t.untimed = true
 		}
@@ -184,15 +185,15 @@ func (es *estimator) inspect(r *run, t *runTime) {
 	}
 }
 
-func basisOf(b fsm.Basis) message.Message {
+func basisOf(b forecast.Basis) message.Message {
 	switch b {
-	case fsm.BasisProgress:
+	case forecast.BasisProgress:
 		return message.New("plan.basis_pace")
-	case fsm.BasisSweep:
+	case forecast.BasisSweep:
 		return message.New("api.basis_sweep")
-	case fsm.BasisProgram:
+	case forecast.BasisProgram:
 		return message.New("api.basis_program")
-	case fsm.BasisLimit:
+	case forecast.BasisLimit:
 		return message.New("api.basis_limit")
 	}
 	return message.New("plan.unknown_length")
@@ -224,7 +225,7 @@ func (es *estimator) simulate(in scenario, queue []*fsm.Queued, more func(*pass,
 	tr := &trace{first: map[uint64]*run{}, on: map[uint64][]string{}, last: map[uint64]*run{}, guess: never}
 	note := func(r *run) {
 		tr.last[r.experiment] = s.timer.timed(r)
-		if es.runTime(r, r.forecast).Basis == fsm.BasisNone {
+		if es.runTime(r, r.forecast).Basis == forecast.BasisNone {
 			tr.guess = min(tr.guess, r.finishes)
 		}
 	}
@@ -373,7 +374,7 @@ func (es *estimator) unknownStart(all *traces, id uint64) Estimate {
 	for _, node := range slices.Concat(es.present.promisedTo(id), on) {
 		m := es.present.byID[node]
 		for _, r := range es.present.runs {
-			if t := es.runTime(r, fsm.Forecast{}); t.trouble && t.Basis == fsm.BasisNone && m != nil && m.hosts(r) {
+			if t := es.runTime(r, forecast.Forecast{}); t.trouble && t.Basis == forecast.BasisNone && m != nil && m.hosts(r) {
 				return Estimate{Basis: t.basis, Overrun: t.Overrun}
 			}
 		}
@@ -391,9 +392,9 @@ func (s *survey) promisedTo(id uint64) []string {
 
 // endIn returns the end of a run's experiment, including the time for which it is stopped.
 func (es *estimator) endIn(all *traces, r *run) Estimate {
-	t := es.runTime(r, fsm.Forecast{})
+	t := es.runTime(r, forecast.Forecast{})
 	switch {
-	case t.trouble || t.Basis == fsm.BasisNone:
+	case t.trouble || t.Basis == forecast.BasisNone:
 		return Estimate{Basis: t.basis, Overrun: t.Overrun}
 	case all[expected].ends(r.experiment) >= never:
 		return Estimate{Basis: message.New("plan.unknown_others")}
@@ -412,11 +413,11 @@ func (es *estimator) sweepEnd(all *traces, members []uint64, o Predictions) Esti
 	for _, id := range members {
 		t, simulated := es.runTimes[id]
 		switch start, pending := o.Starts[id]; {
-		case simulated && (t.trouble || t.Basis == fsm.BasisNone):
+		case simulated && (t.trouble || t.Basis == forecast.BasisNone):
 			return Estimate{Basis: t.basis, Overrun: t.Overrun}
 		case pending && !start.Known() && !all[expected].cut:
 			return start
-		case t.Basis == fsm.BasisLimit:
+		case t.Basis == forecast.BasisLimit:
 			basis = t.basis
 		}
 	}

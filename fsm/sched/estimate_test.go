@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/forecast"
 	"github.com/deveronica/cvlab/fsm/sched"
 )
 
@@ -215,7 +216,7 @@ func TestTheMachinesMeasurementIsPreferred(t *testing.T) {
 	w.settle()
 	w.now = w.now.Add(30 * time.Minute) // including 20 minutes of setup
 	w.reach(id, 0.1)
-	speed := fsm.Speed{Fraction: 0.1, Since: time.Minute, Whole: 100 * time.Minute}
+	speed := forecast.Speed{Fraction: 0.1, Since: time.Minute, Whole: 100 * time.Minute}
 	w.changeHealth("gpu1", func(h *sched.Health) { h.Runs = map[uint64]sched.RunHealth{id: {Speed: speed, Epochs: 9}} })
 	o := sched.Predict(w.input())
 	w.expectIn(o.Ends[id], 89*time.Minute)

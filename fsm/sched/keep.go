@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/forecast"
 )
 
 // slot is a GPU or a CPU slot that a pending experiment could use once the runs on it have ended.
@@ -31,7 +32,7 @@ func (rs *reserver) slotOf(q *fsm.Queued, m *machine, c *card, runs []*run) slot
 		if !rs.makesWay(r, q, m) {
 			free, paused := rs.slicer.freeAt(r, q)
 			s.free, s.limit = max(s.free, free), max(s.limit, r.limit)
-			s.guessed = s.guessed || !paused && r.basis == fsm.BasisNone
+			s.guessed = s.guessed || !paused && r.basis == forecast.BasisNone
 		}
 	}
 	return s
@@ -193,7 +194,7 @@ func (rs *reserver) keep(q *fsm.Queued, slots []slot, promised time.Duration) *c
 			if r.backfill != fsm.BackfillForecast {
 				c.forecastBy = max(c.forecastBy, free)
 			}
-			c.pausable = c.pausable || !paused && (r.basis == fsm.BasisNone || free-rs.s.at > rs.s.pauses.slice)
+			c.pausable = c.pausable || !paused && (r.basis == forecast.BasisNone || free-rs.s.at > rs.s.pauses.slice)
 		}
 	}
 	// A run may never write a checkpoint, so it must not enter where a latest start is promised.

@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/forecast"
 	"github.com/deveronica/cvlab/fsm/sched"
 )
 
@@ -212,9 +213,9 @@ func TestTimelineAndKeptGPUs(t *testing.T) {
 		w.settle()
 	}
 	one, three := epoch.Add(time.Hour), epoch.Add(3*time.Hour)
-	large := sched.Span{Experiment: 2, User: "ana", From: one, To: three, Basis: fsm.BasisLimit}
+	large := sched.Span{Experiment: 2, User: "ana", From: one, To: three, Basis: forecast.BasisLimit}
 	if diff := cmp.Diff(map[string][]sched.Span{
-		"gpu1-0": {{Experiment: 1, User: "ana", Running: true, From: epoch, To: one, Basis: fsm.BasisLimit}, large, {Experiment: 3, User: "ana", From: three}},
+		"gpu1-0": {{Experiment: 1, User: "ana", Running: true, From: epoch, To: one, Basis: forecast.BasisLimit}, large, {Experiment: 3, User: "ana", From: three}},
 		"gpu1-1": {large},
 	}, sched.Predict(w.input()).GPUs, cmpopts.IgnoreFields(sched.Span{}, "End")); diff != "" {
 		t.Error(diff)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/forecast"
 )
 
 const (
@@ -243,7 +244,7 @@ func (sl *slicer) requesterOf(q *fsm.Queued, keeps bool) requester {
 		switch c := q.Contender(); {
 		case !c.Submission.Spec.Interactive && sl.overtaking[q.User]+q.Slots <= s.mostOvertaking():
 			sl.last.rank = s.pauses.ranker.RankIfResumable(c, s.now)
-		case c.Forecast.Basis == fsm.BasisProgram && c.Submission.Spec.TimeLimit == 0:
+		case c.Forecast.Basis == forecast.BasisProgram && c.Submission.Spec.TimeLimit == 0:
 			// Nothing bounds the run if its program's earlier runs were tests.
 			sl.last.rank = s.pauses.ranker.Rank(fsm.Contender{Experiment: c.Experiment, Submission: c.Submission, Service: c.Service}, s.now)
 		default:

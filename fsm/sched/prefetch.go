@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/forecast"
 )
 
 const (
@@ -165,7 +166,7 @@ func (f *prefetcher) place(q *fsm.Queued) {
 		ready, free = max(ready, a.ready), max(free, a.free)
 	}
 	start, length := max(ready, free), unknownWait
-	if q.Forecast.Basis != fsm.BasisNone {
+	if q.Forecast.Basis != forecast.BasisNone {
 		length = min(length, q.Forecast.Expected)
 	}
 	var staged []slot
@@ -343,7 +344,7 @@ func (f *prefetcher) resourcesFree(n *need, v match) time.Duration {
 func (f *prefetcher) endOf(runs ...*run) time.Duration {
 	last := f.at
 	for _, r := range runs {
-		if f.timer.timed(r).basis == fsm.BasisNone {
+		if f.timer.timed(r).basis == forecast.BasisNone {
 			return f.at + unknownWait
 		}
 		last = max(last, min(r.end, f.at+unknownWait))

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/forecast"
 )
 
 // Times in the planner are relative to Input.Now. never is later than all of them, and can be added
@@ -45,9 +46,9 @@ type run struct {
 	timed      bool
 	start      time.Duration
 	end, limit time.Duration // by forecast and by time limit
-	basis      fsm.Basis
+	basis      forecast.Basis
 	// forecast is the remaining run time as of forecastAt.
-	forecast   fsm.Forecast
+	forecast   forecast.Forecast
 	forecastAt time.Duration
 	// In a look-ahead, finishes is when the run's work is done, and leaves is when it frees its
 	// slots, which is earlier if it is stopped.
@@ -72,7 +73,7 @@ func (rt *runTimer) timed(r *run) *run {
 }
 
 // setEnd fills in a run's times from a forecast that was computed at time made.
-func (rt *runTimer) setEnd(r *run, made time.Duration, f fsm.Forecast) {
+func (rt *runTimer) setEnd(r *run, made time.Duration, f forecast.Forecast) {
 	r.timed, r.basis, r.limit = true, f.Basis, never
 	r.end, r.finishes = made+f.Expected, min(never, made+rt.future.takes(r, f))
 	r.leaves, r.forecast, r.forecastAt = r.finishes, f, made
@@ -82,9 +83,9 @@ func (rt *runTimer) setEnd(r *run, made time.Duration, f fsm.Forecast) {
 	switch {
 	case f.Informative():
 	case r.limit < never:
-		r.end, r.basis = max(made, r.limit), fsm.BasisLimit
+		r.end, r.basis = max(made, r.limit), forecast.BasisLimit
 	default: // run times are heavy-tailed, so an older run has more left
-		r.end, r.basis = made+max(time.Hour, made-r.start), fsm.BasisNone
+		r.end, r.basis = made+max(time.Hour, made-r.start), forecast.BasisNone
 	}
 	if r.stopping {
 		rt.stop(r)
@@ -105,7 +106,7 @@ func (rt *runTimer) limitOf(r *run) time.Duration {
 // stop records that a run is preempted now.
 func (rt *runTimer) stop(r *run) {
 	rt.timed(r).stopping = true
-	f := fsm.Forecast{Expected: StopTime / 3, High: StopTime, Basis: fsm.BasisLimit}
+	f := forecast.Forecast{Expected: StopTime / 3, High: StopTime, Basis: forecast.BasisLimit}
 	r.end, r.limit, r.leaves, r.basis = rt.clock.at, rt.clock.at, min(r.leaves, rt.clock.at+rt.future.of(f)), f.Basis
 }
 

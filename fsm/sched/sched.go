@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/forecast"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
@@ -73,7 +74,7 @@ type Health struct {
 // RunHealth is a machine's latest measurement of a running experiment.
 type RunHealth struct {
 	// Speed is zero until it has been measured. Epochs is the number of epochs that it is based on.
-	Speed  fsm.Speed
+	Speed  forecast.Speed
 	Epochs int
 	// EpochsLeft is the number of epochs after the current one, or 0 if that is unknown.
 	EpochsLeft int

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/forecast"
 )
 
 // lookAheadSteps bounds the number of experiments and GPUs that one look-ahead visits. It is enough
@@ -31,11 +32,11 @@ type future struct {
 
 // of returns a run time from a forecast. A run of unknown length never ends, so that no expected or
 // latest time rests on a guess. It may however end at any moment.
-func (s scenario) of(f fsm.Forecast) time.Duration {
+func (s scenario) of(f forecast.Forecast) time.Duration {
 	switch {
 	case s == early:
 		return f.Low
-	case f.Basis == fsm.BasisNone:
+	case f.Basis == forecast.BasisNone:
 		return never
 	case s == late:
 		return f.High
@@ -44,7 +45,7 @@ func (s scenario) of(f fsm.Forecast) time.Duration {
 }
 
 // takes returns the remaining run time of a run for which the planner has the forecast f.
-func (fu *future) takes(r *run, f fsm.Forecast) time.Duration {
+func (fu *future) takes(r *run, f forecast.Forecast) time.Duration {
 	if fu.estimator == nil {
 		return f.Expected
 	}

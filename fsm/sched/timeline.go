@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/forecast"
 )
 
 // Kept describes for whom a GPU is reserved and therefore withheld from ordinary work.
@@ -62,7 +63,7 @@ type Span struct {
 	Running bool
 	// To is zero if the run time is unknown. Otherwise Basis specifies the source of the forecast.
 	From, To time.Time
-	Basis    fsm.Basis
+	Basis    forecast.Basis
 	// End is when the experiment finishes, which is after To if it is stopped in between.
 	End Estimate
 	// Paused is set if a paused experiment continues here, and Pauses if the span ends with a pause.
@@ -100,7 +101,7 @@ func (t *timeline) spans(es *estimator, end func(*run) Estimate) map[string][]Sp
 		for _, r := range runs {
 			span := Span{Experiment: r.experiment, User: r.batch.User, Running: r.attempt != nil, From: es.now.Add(r.start), End: end(r)}
 			if r.leaves < never {
-				if left := es.runTime(r, fsm.Forecast{}); !left.offline {
+				if left := es.runTime(r, forecast.Forecast{}); !left.offline {
 					span.To, span.Basis = es.now.Add(r.leaves), left.Basis
 				}
 			}

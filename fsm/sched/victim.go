@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/forecast"
 )
 
 // request is a pause request for a run. The zero value means that there is none.
@@ -132,9 +133,9 @@ func (pm *pauseModel) doubtfulAt(v *victim, slots int64) time.Duration {
 // takesEffect returns when the request for a run is committed in a look-ahead.
 func (pm *pauseModel) takesEffect(v *victim) time.Duration {
 	wait := pm.nextSave(v, pm.clock.at) - pm.clock.at
-	f := fsm.Forecast{Expected: wait, High: wait + pm.grace(v), Basis: fsm.BasisProgress}
+	f := forecast.Forecast{Expected: wait, High: wait + pm.grace(v), Basis: forecast.BasisProgress}
 	if v.attempt != nil && v.attempt.Pause != nil && v.every == 0 && pm.doubtfulAt(v, 1) <= 0 {
-		f.Basis = fsm.BasisNone // it does not save on request
+		f.Basis = forecast.BasisNone // it does not save on request
 	}
 	return min(never, pm.clock.at+pm.timer.future.of(f))
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/forecast"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/sched"
 	"github.com/deveronica/cvlab/ui/api"
@@ -23,7 +24,7 @@ func (m machinesOf) input() sched.Input {
 	for id, p := range m.l.progress {
 		r := sched.RunHealth{Silent: p.Stall != nil}
 		if p.Left != nil {
-			r.Speed = fsm.Speed{Fraction: p.Fraction, Whole: time.Duration(*p.Left / (1 - p.Fraction) * float64(time.Second))}
+			r.Speed = forecast.Speed{Fraction: p.Fraction, Whole: time.Duration(*p.Left / (1 - p.Fraction) * float64(time.Second))}
 		}
 		runs[id] = r
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/membership"
 	"github.com/deveronica/cvlab/cluster/runs/metrics/printed"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/forecast"
 	"github.com/deveronica/cvlab/fsm/sched"
 	"github.com/deveronica/cvlab/node/internal/stall"
 	"github.com/deveronica/cvlab/ui/api"
@@ -31,7 +32,7 @@ func (b Report) runHealth() (runs map[uint64]sched.RunHealth, stalled []fsm.Toke
 	}
 	for _, r := range b.Runs {
 		p := r.progress()
-		speed := fsm.Speed{Fraction: p.Fraction, Since: p.Speed.Since, Whole: p.Speed.Whole}
+		speed := forecast.Speed{Fraction: p.Fraction, Since: p.Speed.Since, Whole: p.Speed.Whole}
 		runs[r.Experiment] = sched.RunHealth{Speed: speed, Epochs: r.Timed, EpochsLeft: max(0, r.Epochs-r.Epoch), Silent: r.Silent}
 	}
 	for _, s := range b.Stalls {
