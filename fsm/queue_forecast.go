@@ -277,7 +277,7 @@ const siblingScan = 256
 
 // siblings describes the running experiments of a sweep.
 type siblings struct {
-	// paced holds the total run similar of those that report progress.
+	// paced holds the total run times of those that report progress.
 	paced []forecast.Sample
 	// silent holds how long the others have worked, in ascending order.
 	silent []time.Duration
