@@ -43,6 +43,7 @@ import (
 	"github.com/deveronica/cvlab/node/internal/health"
 	"github.com/deveronica/cvlab/node/internal/hostnames"
 	"github.com/deveronica/cvlab/node/internal/httpserver"
+	"github.com/deveronica/cvlab/node/internal/importer"
 	"github.com/deveronica/cvlab/node/internal/inputs"
 	"github.com/deveronica/cvlab/node/internal/kit"
 	"github.com/deveronica/cvlab/node/internal/localtoken"
@@ -353,12 +354,12 @@ func (n *Node) openHandlers(context.Context) error {
 	n.doctor.Storage = func(ctx context.Context) []api.MachineStorage {
 		return n.storage.Report(ctx, n.member.State().View(), "").Machines
 	}
-	importer := &results.Importer{
+	imports := &importer.Importer{
 		Member: n.member, RunsDir: filepath.Join(n.o.DataDir, worker.RunsDir), Archive: n.archive, Code: n.code, LogPath: n.runner.LogPath,
 		Budget: n.budget.For(filepath.Join(n.o.DataDir, worker.RunsDir)), Logger: logger.With("component", "import"),
 	}
 	n.api, err = server.New(server.Options{
-		Storage: n.storage, Imports: importer, Secrets: n.vault, Runs: n.archive, Code: n.code, Programs: n.programs, Kit: n.kitInventory.Get, Trees: n.inputs.API, Stacks: n.stalls,
+		Storage: n.storage, Imports: imports, Secrets: n.vault, Runs: n.archive, Code: n.code, Programs: n.programs, Kit: n.kitInventory.Get, Trees: n.inputs.API, Stacks: n.stalls,
 		Cluster: &status.Cluster{Member: n.member, NodeName: n.o.Name, URL: n.publicURL}, Machines: n.machines, Charts: n.charts, Joins: &joins{node: n}, Notifier: n.notifier, Attachments: n.attach,
 		Bootstrap: &server.Bootstrap{Binary: proc.Executable, Certificate: n.certs.Get},
 		Version:   n.o.Version, NodeName: n.o.Name, NodeID: n.member.ID(), Logger: logger,

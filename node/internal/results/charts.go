@@ -1,5 +1,5 @@
 // Package results derives what users see of runs from their files: metric curves, progress,
-// summaries and search scores. It also imports cvlab-kit runs and records the machine's telemetry.
+// summaries and search scores. It also records the machine's telemetry.
 package results
 
 import (

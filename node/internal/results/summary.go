@@ -228,9 +228,9 @@ func (o openRun) Metrics(ctx context.Context, q curves.MetricsRequest) (curves.C
 	return o.training.Metrics(ctx, q)
 }
 
-// summarizeDir returns the results of a run that has ended and is not in the state yet. Its columns
+// SummarizeDir returns the results of a run that has ended and is not in the state yet. Its columns
 // are temporarily stored in scratch. What can be read of a damaged run is returned with the error.
-func summarizeDir(ctx context.Context, v fsm.View, project string, epochs int, dir, scratch string) (r *fsm.Results, err error) {
+func SummarizeDir(ctx context.Context, v fsm.View, project string, epochs int, dir, scratch string) (r *fsm.Results, err error) {
 	run, err := metrics.Open(metrics.Dir(dir), scratch)
 	if err != nil {
 		return nil, fmt.Errorf("summarize a run: %w", err)

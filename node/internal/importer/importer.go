@@ -1,4 +1,6 @@
-package results
+// Package importer turns runs that were made elsewhere into finished experiments. It reads cvlab's
+// exports, and the directories of cvlab-kit and of W&B.
+package importer
 
 import (
 	"context"
@@ -26,6 +28,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/node/internal/codestore"
+	"github.com/deveronica/cvlab/node/internal/results"
 	"github.com/deveronica/cvlab/node/worker"
 	"github.com/deveronica/cvlab/ui/api"
 )
@@ -378,7 +381,7 @@ func (m *importing) command(ctx context.Context, a *importItem) *fsm.Import {
 		}
 	} else if a.known == nil {
 		dir := a.staged(r.parts[0])
-		if c.Results, err = summarizeDir(ctx, m.Member.State().View(), r.project, r.epochs, dir, dir+"-columns"); err != nil {
+		if c.Results, err = results.SummarizeDir(ctx, m.Member.State().View(), r.project, r.epochs, dir, dir+"-columns"); err != nil {
 			m.Logger.InfoContext(ctx, "could not summarize the metrics of an imported run", "run", r.name, "error", err)
 		}
 	}

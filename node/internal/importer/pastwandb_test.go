@@ -1,4 +1,4 @@
-package results
+package importer
 
 import (
 	"encoding/binary"
@@ -14,8 +14,11 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/deveronica/cvlab/executor/testlib/leaks"
 	"github.com/deveronica/cvlab/fsm/spec"
 )
+
+func TestMain(m *testing.M) { os.Exit(leaks.Verify(m.Run())) }
 
 const wandbStart = 1_800_000_000
 
