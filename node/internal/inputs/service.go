@@ -2,7 +2,8 @@
 //
 // It scans directories for users, adopts identical originals, fetches the trees that the state
 // wants here, evicts copies, and reports to the planner. Package trees owns the disk, and package
-// treesync the network. See DESIGN.md.
+// treesync the network. See DESIGN.md, and "Datasets and environments" in ui/docs/dev/glossary.md
+// for how trees, inputs and travel relate.
 package inputs
 
 import (
