@@ -8,25 +8,40 @@ import (
 	"github.com/deveronica/cvlab/fsm/metricname"
 )
 
-// Goal says which values of a metric are better. ui/api exposes it under this name.
-type Goal = metricname.Goal
+// Goal says which values of a metric are better. It is not an alias of metricname.Goal, because
+// ui/api exposes it and its import path must not change.
+type Goal string
 
 // Values of Goal.
 const (
-	Min = metricname.Min
-	Max = metricname.Max
+	Min = Goal(metricname.Min)
+	Max = Goal(metricname.Max)
 )
 
-// Split is the part of the data on which a metric was measured. ui/api exposes it under this name.
-type Split = metricname.Split
+// Better reports whether a is a better value than b. Any number is better than NaN.
+func (g Goal) Better(a, b float64) bool {
+	switch {
+	case math.IsNaN(b):
+		return !math.IsNaN(a)
+	case g == Min:
+		return a < b
+	}
+	return a > b
+}
+
+// Split is the type under which ui/api exposes a metricname.Split. Its import path must not change.
+type Split string
 
 // Values of Split.
 const (
-	SplitUnknown    = metricname.SplitUnknown
-	SplitTrain      = metricname.SplitTrain
-	SplitValidation = metricname.SplitValidation
-	SplitTest       = metricname.SplitTest
+	SplitUnknown    = Split(metricname.SplitUnknown)
+	SplitTrain      = Split(metricname.SplitTrain)
+	SplitValidation = Split(metricname.SplitValidation)
+	SplitTest       = Split(metricname.SplitTest)
 )
+
+// HeldOut reports whether a split is data that the model was not trained on.
+func (s Split) HeldOut() bool { return metricname.Split(s).HeldOut() }
 
 // Names returns the names of the metrics. r may be nil.
 func (r *Results) Names() []string {

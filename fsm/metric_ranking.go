@@ -103,13 +103,14 @@ func guess(runs []*Results, goal Goal, refuted func(name string, p Pattern) bool
 	names := slices.Sorted(maps.Keys(all))
 	eligible, most := map[string]bool{}, 0
 	for _, name := range names {
-		if own := metricname.GuessGoal(name); own != "" && (goal == "" || own == goal) {
+		if own := Goal(metricname.GuessGoal(name)); own != "" && (goal == "" || own == goal) {
 			eligible[name], most = true, max(most, all[name].measured)
 		}
 	}
 	next := func() (string, Goal) {
 		// A metric that only a few runs have would leave all the others unranked.
-		return metricname.GuessMainAmong(names, func(name string) bool { return eligible[name] && 4*all[name].measured >= most })
+		metric, own := metricname.GuessMainAmong(names, func(name string) bool { return eligible[name] && 4*all[name].measured >= most })
+		return metric, Goal(own)
 	}
 	var r Ranking
 	r.Metric, r.Goal = next()

@@ -36,7 +36,7 @@ func TestGuessRanking(t *testing.T) {
 		for _, metrics := range c.runs {
 			runs = append(runs, &fsm.Results{Metrics: metrics})
 		}
-		want := fsm.Ranking{Metric: c.metric, Goal: metricname.GuessGoal(c.metric), Guessed: c.metric != "", Fallback: c.fallback, Skipped: c.skipped}
+		want := fsm.Ranking{Metric: c.metric, Goal: fsm.Goal(metricname.GuessGoal(c.metric)), Guessed: c.metric != "", Fallback: c.fallback, Skipped: c.skipped}
 		if got := fsm.GuessRanking(runs...); got != want {
 			t.Errorf("%s: got %+v, want %+v", name, got, want)
 		}

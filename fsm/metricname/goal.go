@@ -2,7 +2,6 @@ package metricname
 
 import (
 	"cmp"
-	"math"
 	"slices"
 	"strings"
 )
@@ -15,17 +14,6 @@ const (
 	Min Goal = "min"
 	Max Goal = "max"
 )
-
-// Better reports whether a is a better value than b. Any number is better than NaN.
-func (g Goal) Better(a, b float64) bool {
-	switch {
-	case math.IsNaN(b):
-		return !math.IsNaN(a)
-	case g == Min:
-		return a < b
-	}
-	return a > b
-}
 
 // GuessGoal infers from a metric's name whether lower or higher is better. It returns "" if the
 // name does not indicate that, as with lr or epoch.

@@ -141,7 +141,7 @@ func (b *searchBlock) complete(r *report) {
 		r.add(at(b.pair.Val.Get(key).Key, Problem{Key: searchPath + "." + key, Message: what, Hint: hint}))
 	}
 	if s.Metric != "" && s.Goal == "" {
-		s.Goal = metricname.GuessGoal(s.Metric)
+		s.Goal = fsm.Goal(metricname.GuessGoal(s.Metric))
 		if s.Goal == "" {
 			wrong("metric", message.New("search.goal_unknown", "metric", s.Metric), message.New("search.hint_goal"))
 		}

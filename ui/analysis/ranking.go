@@ -78,7 +78,7 @@ func RankingFor(experiments []*fsm.Experiment, ofProject *api.Ranking) *api.Rank
 	}
 	guess, names := GuessRanking(experiments), slices.Collect(maps.Keys(Reported(experiments)))
 	validates := func(r *api.Ranking) bool {
-		return r != nil && metricname.SplitOf(metricname.Match(r.Metric, names), names) == fsm.SplitValidation
+		return r != nil && metricname.SplitOf(metricname.Match(r.Metric, names), names) == metricname.SplitValidation
 	}
 	if applies && (validates(ofProject) || !validates(guess)) {
 		return ofProject

@@ -38,7 +38,7 @@ type matcher struct {
 }
 
 // readRow returns the row of a goal among the series of a run, or nil if the goal has no value.
-func readRow(run *metrics.Run, all []metrics.Series, splits []fsm.Split, of Goal) (*ResultRow, error) {
+func readRow(run *metrics.Run, all []metrics.Series, splits []metricname.Split, of Goal) (*ResultRow, error) {
 	m := matcher{run: run}
 	for i := range all {
 		if all[i].Key == of.Metric && all[i].File != SystemFile && all[i].All.Finite > 0 {
@@ -113,10 +113,10 @@ func (m *matcher) end(s *metrics.Series) formats.Point {
 }
 
 // match returns the point of a series that belongs to the goal's best value.
-func (m *matcher) match(s *metrics.Series, split fsm.Split) (formats.Point, bool) {
+func (m *matcher) match(s *metrics.Series, split metricname.Split) (formats.Point, bool) {
 	// A running value, such as the training loss, is logged at its own interval. Any other value is
 	// the outcome of one evaluation.
-	running := split == fsm.SplitTrain || split == fsm.SplitUnknown && (metricname.IsLoss(s.Key) || metricname.GuessGoal(s.Key) == "")
+	running := split == metricname.SplitTrain || split == metricname.SplitUnknown && (metricname.IsLoss(s.Key) || metricname.GuessGoal(s.Key) == "")
 	end, step := m.end(s), m.best.Step
 	if !m.sharesSteps(s, end) {
 		epoch := m.best.Epoch

@@ -178,7 +178,7 @@ func (r *ResultRow) addFinal(all []api.MetricSeries) {
 	goal := &all[slices.Index(keys, r.Metric)]
 	for i, split := range metricname.Splits(keys) {
 		s := &all[i]
-		if _, has := r.Values[s.Key]; has || split != fsm.SplitTest || s.Count-s.Gaps != 1 || !finite(float64(s.Last)) {
+		if _, has := r.Values[s.Key]; has || split != metricname.SplitTest || s.Count-s.Gaps != 1 || !finite(float64(s.Last)) {
 			continue
 		}
 		// Without a step, a final test is at step 0 or in the first row of its own file.

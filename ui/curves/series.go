@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/deveronica/cvlab/cluster/runs/metrics"
+	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/metricname"
 	"github.com/deveronica/cvlab/ui/api"
@@ -61,7 +62,7 @@ func ReadSeries(run *metrics.Run, q MetricsRequest) (Curves, error) {
 			continue
 		}
 		one := SumSeries(&s)
-		one.Split = splits[i]
+		one.Split = fsm.Split(splits[i])
 		if q.Points > 0 {
 			buckets, err := pointsOf(run, &s, q)
 			if errors.Is(err, metrics.ErrNoSeries) {

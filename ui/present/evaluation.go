@@ -46,7 +46,7 @@ func (s *Presenter) IsEvaluation(e *fsm.Experiment) bool {
 func trains(r *fsm.Results) bool {
 	return slices.ContainsFunc(r.Metrics, func(m fsm.Metric) bool {
 		split := metricname.SplitOf(m.Name, nil)
-		ofTraining := r.Epoch > 1 || split == fsm.SplitTrain || split == fsm.SplitValidation
+		ofTraining := r.Epoch > 1 || split == metricname.SplitTrain || split == metricname.SplitValidation
 		return ofTraining && m.Min < m.Max
 	})
 }

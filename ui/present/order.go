@@ -141,7 +141,7 @@ func (s *Presenter) valueKey(of, name string, turned bool) func(*fsm.Experiment)
 	}
 	goal, sign := fsm.Goal(of), 1.0
 	if of == "best" {
-		goal = metricname.GuessGoal(name)
+		goal = fsm.Goal(metricname.GuessGoal(name))
 		if goal == fsm.Max {
 			sign = -1
 		}

@@ -13,7 +13,7 @@ import (
 // naming holds what follows from the metric names of a run. The runs in a list mostly share their
 // names, so a Presenter computes it once for all of them.
 type naming struct {
-	splits []fsm.Split // parallel to Results.Metrics
+	splits []metricname.Split // parallel to Results.Metrics
 	guess  *api.Ranking
 }
 
@@ -59,7 +59,7 @@ func (s *Presenter) results(e *fsm.Experiment, x *api.Experiment) {
 	}
 }
 
-func metricValue(m fsm.Metric, split fsm.Split) api.Value {
+func metricValue(m fsm.Metric, split metricname.Split) api.Value {
 	return api.Value{
 		Last: api.Number(m.Last), Min: api.Number(m.Min), Max: api.Number(m.Max), Diverged: (*api.Number)(m.Diverged), Split: string(split),
 	}

@@ -26,7 +26,7 @@ func (r *Run) MarkBestSoFar(all []Series) {
 	}
 	for i := range all {
 		s := &all[i]
-		goal := metricname.GuessGoal(s.Key)
+		goal := fsm.Goal(metricname.GuessGoal(s.Key))
 		best := s.All.Max
 		if goal == fsm.Min {
 			best = s.All.Min

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/metricname"
 )
@@ -40,12 +39,12 @@ func (s *Series) repeatsEndOf(whole *Series) bool {
 	const rounding = 1e-4
 	end := whole.spans[len(whole.spans)-1]
 	goal := metricname.GuessGoal(s.Key)
-	isFinalTest := s.All.N == 1 && (end.N > 1 || metricname.SplitOf(s.Key, nil) == fsm.SplitTest)
+	isFinalTest := s.All.N == 1 && (end.N > 1 || metricname.SplitOf(s.Key, nil) == metricname.SplitTest)
 	if goal == "" || goal != metricname.GuessGoal(whole.Key) || isFinalTest {
 		return false
 	}
 	best := s.All.Max
-	if goal == fsm.Min {
+	if goal == metricname.Min {
 		best = s.All.Min
 	}
 	return slices.ContainsFunc(whole.extremes, func(x extreme) bool {

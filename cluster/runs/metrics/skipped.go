@@ -6,7 +6,6 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/runs/metrics/formats"
 	"github.com/deveronica/cvlab/cluster/runs/metrics/history"
-	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/metricname"
 )
@@ -55,7 +54,7 @@ func roleOf(key string) history.Role {
 		return history.HeldOut
 	case metricname.IsLoss(key):
 		return history.TrainingLoss
-	case split == fsm.SplitUnknown && metricname.GuessGoal(key) != "":
+	case split == metricname.SplitUnknown && metricname.GuessGoal(key) != "":
 		return history.Score
 	}
 	return history.Other

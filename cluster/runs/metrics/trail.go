@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/deveronica/cvlab/cluster/runs/metrics/formats"
-	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/metricname"
 )
 
@@ -54,7 +53,7 @@ func (t *trail) add(o trail) {
 func judge(all []Series) {
 	var (
 		names  []string
-		splits []fsm.Split
+		splits []metricname.Split
 		w      finiteLosses
 	)
 	if slices.ContainsFunc(all, func(s Series) bool { return s.trail.Tail > 0 }) {
@@ -85,7 +84,7 @@ type finiteLosses struct{ loss, training bool }
 
 // diverged reports whether the values at the end of a series are a divergence. Many scripts write
 // NaN for "not measured in this row".
-func (s *Series) diverged(all []Series, split fsm.Split, w finiteLosses) bool {
+func (s *Series) diverged(all []Series, split metricname.Split, w finiteLosses) bool {
 	t, loss := s.trail, metricname.IsLoss(s.Key)
 	switch {
 	case !t.Finite:

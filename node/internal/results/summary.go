@@ -45,7 +45,7 @@ func summary(all []api.MetricSeries, at printed.Progress, version int, goals []c
 	// The guess by names alone applies if other runs refute a pattern, or the state stores none.
 	guess := fsm.GuessRanking(unabridged(all))
 	byName, direction := metricname.GuessMain(names)
-	guesses := []curves.Goal{{Metric: guess.Metric, Goal: guess.Goal}, {Metric: byName, Goal: direction}}
+	guesses := []curves.Goal{{Metric: guess.Metric, Goal: guess.Goal}, {Metric: byName, Goal: fsm.Goal(direction)}}
 	for _, g := range slices.Concat(goals, guesses) {
 		g.Metric = curves.Resolve(g.Metric, all)
 		if g.Metric != "" {
@@ -159,7 +159,7 @@ func perBatch(s *api.MetricSeries, all []api.MetricSeries) bool {
 	if s.InEpochs {
 		often = float64(s.Count) >= perEpoch*(float64(s.LastStep-s.FirstStep)+1)
 	}
-	if !often || s.File != api.OutputFile || metricname.GuessGoal(s.Key) == "" || metricname.IsLoss(s.Key) || metricname.SplitOf(s.Key, nil) != fsm.SplitUnknown {
+	if !often || s.File != api.OutputFile || metricname.GuessGoal(s.Key) == "" || metricname.IsLoss(s.Key) || metricname.SplitOf(s.Key, nil) != metricname.SplitUnknown {
 		return false
 	}
 	return slices.ContainsFunc(all, func(loss api.MetricSeries) bool {

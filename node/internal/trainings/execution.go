@@ -63,7 +63,7 @@ func (r *Reader) contentOf(run *metrics.Run) (c content) {
 		split, isLoss := metricname.SplitOf(s.Key, nil), metrics.IsTrainingLoss(s.Key)
 		advances := s.All.To > s.All.From && (!s.Stepped || isLoss || hasPositions)
 		c.hasValues = true
-		c.evaluates = c.evaluates || (isResult && !isLoss && split != fsm.SplitTrain)
+		c.evaluates = c.evaluates || (isResult && !isLoss && split != metricname.SplitTrain)
 		c.hasResults = c.hasResults || isResult
 		c.trains = c.trains || advances || (isLoss && !s.Stepped)
 		c.isMeasured = c.isMeasured || !s.IsPrinted()

@@ -7,7 +7,6 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/runs/metrics"
 	"github.com/deveronica/cvlab/cluster/runs/metrics/history"
-	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/metricname"
 )
 
@@ -76,7 +75,7 @@ func (x *execution) mayHaveLostBest(h metrics.History) bool {
 	return slices.ContainsFunc(x.scores(), func(own metrics.Series) bool {
 		return slices.ContainsFunc(h.Series, func(kept metrics.Series) bool {
 			isBetter := own.All.Max > kept.All.Max
-			if metricname.GuessGoal(own.Key) == fsm.Min {
+			if metricname.GuessGoal(own.Key) == metricname.Min {
 				isBetter = own.All.Min < kept.All.Min
 			}
 			return kept.Key == own.Key && isBetter

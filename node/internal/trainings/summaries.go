@@ -39,7 +39,7 @@ func (x *execution) copies(o *execution) bool {
 func (x *execution) beginsWithStrayBest() bool {
 	return slices.ContainsFunc(x.scores(), func(s metrics.Series) bool {
 		best := s.All.Max
-		if metricname.GuessGoal(s.Key) == fsm.Min {
+		if metricname.GuessGoal(s.Key) == metricname.Min {
 			best = s.All.Min
 		}
 		p, _ := x.run.Points(&s, 0, min(3, int64(s.All.N))) // Metrics reports the error

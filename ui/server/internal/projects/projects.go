@@ -148,7 +148,7 @@ func inferGoal(c *fsm.SetProject, current fsm.Scoring) {
 	if c.Metric == nil && c.Goal == nil || c.Goal != nil && *c.Goal != "" {
 		return
 	}
-	if goal := metricname.GuessGoal(*cmp.Or(c.Metric, &current.Metric)); goal != "" {
+	if goal := fsm.Goal(metricname.GuessGoal(*cmp.Or(c.Metric, &current.Metric))); goal != "" {
 		c.Goal = &goal
 	}
 }

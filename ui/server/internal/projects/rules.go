@@ -85,7 +85,7 @@ func patchRules(c *fsm.SetProject, p api.ProjectPatch, current fsm.Scoring, proj
 	if c.Metric != nil || !changes {
 		return rules, nil
 	}
-	goal := cmp.Or(*cmp.Or(c.Goal, new(fsm.Goal)), metricname.GuessGoal(metric))
+	goal := cmp.Or(*cmp.Or(c.Goal, new(fsm.Goal)), fsm.Goal(metricname.GuessGoal(metric)))
 	if goal == "" {
 		if slices.Contains(printed.RuledMetrics(c.AddRules), metric) {
 			return nil, api.NewError(http.StatusUnprocessableEntity, message.New("rules.no_direction", "metric", metric), message.New("rules.give_direction"))

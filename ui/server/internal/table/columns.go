@@ -188,11 +188,11 @@ func (b *builder) usualMetrics(p *present.Presenter) []string {
 			rank[name] = ofGoal
 		case metricname.GuessGoal(name) == "":
 			rank[name] = undirected
-		case split == fsm.SplitTest:
+		case split == metricname.SplitTest:
 			rank[name] = ofTest
-		case split == fsm.SplitValidation:
+		case split == metricname.SplitValidation:
 			rank[name] = ofValidation
-		case split == fsm.SplitTrain:
+		case split == metricname.SplitTrain:
 			rank[name] = ofTraining
 		default:
 			rank[name] = ofUnknown

@@ -392,7 +392,7 @@ func (b *builder) describe(settings *analysis.Table, groups [][]int) {
 			b.notes = append(b.notes, message.New("table.best_at_start", "experiments", analysis.ListRuns(runs...)))
 		}
 	}
-	if b.out.At == api.AtBest && metricname.SplitOf(metricname.Match(b.out.Ranking.Metric, b.out.Metrics), b.out.Metrics) == fsm.SplitTest {
+	if b.out.At == api.AtBest && metricname.SplitOf(metricname.Match(b.out.Ranking.Metric, b.out.Metrics), b.out.Metrics) == metricname.SplitTest {
 		b.notes = append(b.notes, message.New("table.test_goal", "metric", b.out.Ranking.Metric))
 	}
 	b.out.Caption = b.out.Codes.SayAll("caption", []message.Message{mean, at})

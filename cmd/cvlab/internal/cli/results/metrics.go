@@ -14,7 +14,6 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
-	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/metricname"
 	"github.com/deveronica/cvlab/ui/api"
 )
@@ -172,7 +171,7 @@ func metricsCSV(ios *term.IO, m api.Metrics) error {
 func bestValue(s api.MetricSeries) (value, step string) {
 	at, v := s.MostStep, s.Most
 	goal := metricname.GuessGoal(s.Key)
-	if goal == fsm.Min {
+	if goal == metricname.Min {
 		at, v = s.LeastStep, s.Least
 	}
 	if goal == "" || math.IsNaN(float64(v)) {
