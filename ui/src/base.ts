@@ -3,6 +3,7 @@
 import "./app/frame";
 import "./actions/experiments";
 import "./actions/telling";
+import "./lib/causes";
 import "./lib/media";
 import "./lib/spots";
 import "./lib/styles";

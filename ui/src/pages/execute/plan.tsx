@@ -4,6 +4,7 @@ import { dt } from "../../i18n/datasets";
 import { et } from "../../i18n/execute";
 import { t } from "../../i18n/i18n";
 import { st } from "../../i18n/slicing";
+import { hasCause } from "../../lib/causes";
 import { bytes, duration, number } from "../../lib/format";
 import { ChosenFiles } from "../../parts/chosen";
 import { aboutRange, details } from "../../parts/estimate";
@@ -33,11 +34,11 @@ function Settings({ list }: { list: readonly string[] }) {
   return <ul class="muted">{list.map((line) => <li key={line}><code>{line}</code></li>)}</ul>;
 }
 
-const codeOf = (p: Problem) => (Object(p.codes?.message) as { code?: string }).code ?? "";
+const lacksAgent = (p: Problem) => hasCause(p.codes?.message, "no_agent");
 
 /** The warnings of a plan that mean that cvlab-kit will fail to start. */
 export function refusals(p: Preview | null): Problem[] {
-  return (p?.warnings ?? []).filter((w) => ["config.no_agent", "kit.missing", "kit.unknown"].includes(codeOf(w)));
+  return (p?.warnings ?? []).filter((w) => lacksAgent(w) || hasCause(w.codes?.message, "kit_refuses"));
 }
 
 /**
@@ -45,8 +46,8 @@ export function refusals(p: Preview | null): Problem[] {
  * fall back to the usual agent.
  */
 function remedy(p: Preview, config: string): Proposal | null {
-  if (p.mistake && JSON.stringify(p.mistake.codes).includes("config.of_another_tool")) return null;
-  if (p.proposal || !refusals(p).some((w) => codeOf(w) === "config.no_agent") || config.trimStart().startsWith("{")) return p.proposal;
+  if (hasCause(p.mistake?.codes?.message, "other_tool")) return null;
+  if (p.proposal || !p.warnings?.some(lacksAgent) || config.trimStart().startsWith("{")) return p.proposal;
   const line = "agent: supervised";
   return { config: /^agent:/m.test(config) ? config.replace(/^agent:.*/m, line) : `${config.trimEnd()}\n${line}\n`, changes: [line] };
 }

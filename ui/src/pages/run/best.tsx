@@ -1,6 +1,7 @@
 import { useEffect, useState } from "preact/hooks";
 import type { Detail, Located } from "../../api.gen";
 import { st } from "../../i18n/slicing";
+import { hasCause } from "../../lib/causes";
 import { get } from "../../lib/http";
 import { baseName } from "../../media/data";
 import { Said } from "../../parts/said";
@@ -17,8 +18,7 @@ export function useBest(run: Detail): Located | null {
     const stop = new AbortController();
     // The Files tab reports why files are unavailable.
     get<Located>(`/api/locate?source=${run.id}:best&optional=1`, stop.signal).then((found) => {
-      const detail = found.problem?.codes?.["detail"];
-      const hasSeveral = typeof detail === "object" && detail.code === "pick.several";
+      const hasSeveral = hasCause(found.problem?.codes?.detail, "several_best");
       set(hasSeveral || !found.problem ? { ...found, experiment: run.id } : null);
     }, () => {});
     return () => stop.abort();

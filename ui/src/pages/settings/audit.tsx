@@ -3,6 +3,7 @@ import { useState } from "preact/hooks";
 import type { Audit, AuditEntry } from "../../api.gen";
 import { t } from "../../i18n/i18n";
 import { sp } from "../../i18n/settingspages";
+import { hasCause } from "../../lib/causes";
 import { get } from "../../lib/http";
 import { useRead } from "../../live/read";
 import { Said } from "../../parts/said";
@@ -19,7 +20,7 @@ function experimentsIn(e: AuditEntry): number[] {
 }
 
 /** A machine's late or duplicate report is routine and does not reflect user activity. */
-const routine = (e: AuditEntry) => e.refused && /results_of_ended_attempt|checkpoint_of_ended_attempt|attempt_ended|attempt_already/.test(JSON.stringify(e.codes ?? {}));
+const routine = (e: AuditEntry) => e.refused && Object.values(e.codes ?? {}).some((m) => hasCause(m, "late_report"));
 
 function Entry({ of: e }: { of: AuditEntry }) {
   return (
