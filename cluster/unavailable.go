@@ -164,7 +164,8 @@ func (re *reachability) findMissing(now time.Time) []Unavailable {
 		_, ago, known := re.gossip.Health.Progress(n.ID, now)
 		m, _ := re.gossip.Member(n.ID)
 		c := re.contact(n.ID, now)
-		if c.Follows || !m.Alive || !known || ago > voters.HeardLately || !c.Reached && !c.Failed && !c.Late {
+		isUntried := !c.Reached && !c.Failed && !c.Late
+		if c.Follows || !m.Alive || !known || ago > voters.HeardLately || isUntried {
 			continue
 		}
 		list = append(list, Unavailable{Node: n.ID, Stuck: c.Reached})

@@ -103,7 +103,8 @@ func (l *line) overrule(t *tx, queue []*Experiment, at int) Result {
 	how = min(how, MovedAmongAll)
 	var group []*Experiment
 	for _, e := range queue {
-		if whole || replaces[e.ID] != nil || e.Moved == how && (how == MovedAmongAll || e.User == l.moved[0].User) {
+		isMovedAlike := !whole && e.Moved == how && (how == MovedAmongAll || e.User == l.moved[0].User)
+		if whole || replaces[e.ID] != nil || isMovedAlike {
 			group = append(group, cmp.Or(replaces[e.ID], e))
 		}
 	}

@@ -160,8 +160,10 @@ func (t *tx) channelsOf(e *Experiment, watched bool, wants func(on []Event) bool
 	var urls []string
 	spec := t.view().Spec(e)
 	for s := range t.view().Subscriptions() {
-		theirs := s.Project == "" && s.User == e.User || s.Project != "" && s.Project == e.Project && t.mayNotify(s.User, e)
-		if theirs && (!watched || s.User != e.User) && wants(s.On) && !slices.Contains(urls, s.URL) {
+		followsOwn := s.Project == "" && s.User == e.User
+		theirs := followsOwn || s.Project != "" && s.Project == e.Project && t.mayNotify(s.User, e)
+		isWatching := watched && s.User == e.User
+		if theirs && !isWatching && wants(s.On) && !slices.Contains(urls, s.URL) {
 			urls = append(urls, s.URL)
 			all = append(all, channel{subscription: s.ID, user: s.User})
 		}

@@ -45,7 +45,8 @@ func (v View) YieldsTo(e *Experiment, s *Spec, backfill Backfill, waiting Priori
 	if backfill == BackfillStoppable && e.Standing() <= waiting {
 		return true
 	}
-	return waiting == Urgent && e.Standing() < Urgent && (v.Stoppable(e, s) || backfill != "" && !v.Protected(e, s))
+	isOutranked := waiting == Urgent && e.Standing() < Urgent
+	return isOutranked && (v.Stoppable(e, s) || backfill != "" && !v.Protected(e, s))
 }
 
 // Evicts reports whether a reservation preempts an attempt when it is due. An attempt that predates

@@ -165,7 +165,8 @@ func (t *tx) mayNotify(user string, e *Experiment) bool {
 		return true
 	}
 	for a := range t.view().AllAccess() {
-		if (a.Kind == AccessUser || a.Kind == AccessSession) && a.User == user && a.Role == Admin && !t.expired(a) {
+		isOfUser := (a.Kind == AccessUser || a.Kind == AccessSession) && a.User == user
+		if isOfUser && a.Role == Admin && !t.expired(a) {
 			return true
 		}
 	}

@@ -77,8 +77,9 @@ func (c *Reserve) apply(t *tx) Result {
 	standing := 0
 	for _, old := range slices.Collect(t.view().Reservations()) {
 		both := slices.IndexFunc(r.Nodes, func(id string) bool { return slices.Contains(old.Nodes, id) })
+		overlaps := both >= 0 && old.From.Before(r.To) && r.From.Before(old.To)
 		switch {
-		case both >= 0 && old.From.Before(r.To) && r.From.Before(old.To) && (r.For != "" || old.For == ""):
+		case overlaps && (r.For != "" || old.For == ""):
 			// Maintenance may overlap a user's reservation.
 			return refuse(Conflict, message.New("state.reservation_overlaps", "node", t.nameOf(r.Nodes[both]), "reservation", old.Name()))
 		case old.To.After(t.now):

@@ -25,10 +25,11 @@ type RecordAccess struct {
 func (*RecordAccess) Kind() string { return "access" }
 
 func (c *RecordAccess) apply(t *tx) Result {
+	isKnownWay := c.Via == ViaSSH || c.Via == ViaExec || c.Via == ViaShell
 	switch {
 	case t.view().Experiment(c.Experiment) == nil:
 		return refuse(NotFound, message.New("state.experiment_not_found", "experiment", c.Experiment))
-	case c.Rank < 0 || c.Rank >= MaxGang || c.Via != ViaSSH && c.Via != ViaExec && c.Via != ViaShell:
+	case c.Rank < 0 || c.Rank >= MaxGang || !isKnownWay:
 		return refuse(Invalid, message.New("state.run_access_invalid"))
 	}
 	return ok()

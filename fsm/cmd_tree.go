@@ -273,7 +273,8 @@ func (c *DropTree) apply(t *tx) Result {
 			return refuse(Conflict, why)
 		}
 	}
-	if c.Reason == DropUnwanted && (h.State == HolderComplete || h.Pinned || h.Requested && h.State == HolderWanted) {
+	isAwaited := h.Requested && h.State == HolderWanted
+	if c.Reason == DropUnwanted && (h.State == HolderComplete || h.Pinned || isAwaited) {
 		return refuse(Conflict, message.New("state.tree_still_wanted", "node", t.nameOf(c.Node)))
 	}
 	tree.lose(c.Node, t.now)

@@ -99,10 +99,11 @@ func (c *ScoreTrial) apply(t *tx) Result {
 }
 
 func (c *ScoreTrial) fits(s *Search) bool {
-	return c.Metric != "" && len(c.Metric) <= MaxMetricName && (s.Metric == "" || s.Metric == c.Metric) &&
-		(c.Goal == Min || c.Goal == Max) && (s.Goal == "" || s.Goal == c.Goal) &&
-		c.FirstCheck >= 0 && (s.FirstCheck == 0 || s.FirstCheck == c.FirstCheck) &&
-		len(c.Checks) <= MaxChecks && (len(c.Checks) == 0 || s.Stop != "" && c.FirstCheck > 0)
+	metricFits := c.Metric != "" && len(c.Metric) <= MaxMetricName && (s.Metric == "" || s.Metric == c.Metric)
+	goalFits := (c.Goal == Min || c.Goal == Max) && (s.Goal == "" || s.Goal == c.Goal)
+	firstCheckFits := c.FirstCheck >= 0 && (s.FirstCheck == 0 || s.FirstCheck == c.FirstCheck)
+	checksFit := len(c.Checks) <= MaxChecks && (len(c.Checks) == 0 || s.Stop != "" && c.FirstCheck > 0)
+	return metricFits && goalFits && firstCheckFits && checksFit
 }
 
 // Objective returns the metric by which a search's trials are compared, or "" for a grid or while

@@ -87,7 +87,8 @@ func (w *witness) pauses(v fsm.View, e *fsm.Experiment) {
 	var lastRan *fsm.Attempt
 	pauses := 0
 	for a := range v.Attempts(e.ID) {
-		if a.Open() && a.Pause != nil && !a.Pause.Committed() && (!v.Scheduling().TimeSlicing || !v.Resumable(e).OK()) {
+		isAsked := a.Open() && a.Pause != nil && !a.Pause.Committed()
+		if isAsked && (!v.Scheduling().TimeSlicing || !v.Resumable(e).OK()) {
 			w.failf("I25: %+v is asked to pause, and is %s", a, v.Resumable(e))
 		}
 		if a.Class == fsm.ClassPaused {
@@ -101,7 +102,8 @@ func (w *witness) pauses(v fsm.View, e *fsm.Experiment) {
 			}
 		}
 	}
-	if e.Paused != nil && (e.Status.Ended() || lastRan == nil || lastRan.Class != fsm.ClassPaused) || e.Pauses > pauses {
+	mayBePaused := !e.Status.Ended() && lastRan != nil && lastRan.Class == fsm.ClassPaused
+	if e.Paused != nil && !mayBePaused || e.Pauses > pauses {
 		w.failf("I26: %+v counts as paused after %+v", e, lastRan)
 	}
 	if e.Spent > e.Served || time.Duration(e.Served) > served || e.Spent > 0 && e.Pauses == 0 {

@@ -103,7 +103,10 @@ func (e *Experiment) Edited() bool {
 // For returns the batch as it applies to one of its experiments: a copy with the experiment's own
 // options if it has any, and otherwise b itself.
 func (b *Batch) For(e *Experiment) *Batch {
-	if b == nil || e.TimeLimit == nil && e.Needs == nil && e.Data == nil && e.OnResume == "" {
+	if b == nil {
+		return nil
+	}
+	if e.TimeLimit == nil && e.Needs == nil && e.Data == nil && e.OnResume == "" {
 		return b
 	}
 	own := *b

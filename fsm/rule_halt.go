@@ -28,8 +28,8 @@ func ErrorKey(m message.Message) string {
 // experiment of the sweep on another machine and none is known to work.
 func (t *tx) haltSweep(e *Experiment, a *Attempt) {
 	v, b := t.view(), *t.batches.get(e.Batch)
-	if t.meta.version() < Version18 || b.Count == 1 || b.Halted || a.Message.IsZero() ||
-		a.Class != ClassUserError && a.Class != ClassStartFailed {
+	isOwnFailure := a.Class == ClassUserError || a.Class == ClassStartFailed
+	if t.meta.version() < Version18 || b.Count == 1 || b.Halted || a.Message.IsZero() || !isOwnFailure {
 		return
 	}
 	other := v.failedAlike(e, a)
@@ -73,5 +73,6 @@ func (v View) failedAlike(e *Experiment, a *Attempt) *Node {
 // takes.
 func (v View) works(e *Experiment) bool {
 	a := v.Attempt(e.Token)
-	return e.Status == Completed || a != nil && (!a.endedSoon() || a.State == AttemptStarted && v.Time().Sub(a.StartedAt) > SoonFailed)
+	hasRunLong := a != nil && a.State == AttemptStarted && v.Time().Sub(a.StartedAt) > SoonFailed
+	return e.Status == Completed || (a != nil && !a.endedSoon()) || hasRunLong
 }

@@ -94,7 +94,9 @@ func (v View) hasGPUsOf(memory uint64, count int, s *Spec) bool {
 	machines, d := 0, s.Device
 	named := v.FindNode(d.Node)
 	for n := range v.Nodes() {
-		allowed := !n.NoExec && !n.Draining && (d.Node == "" || n == named) && (n.Kit || !s.NeedsKit() || s.Code != "")
+		isRequested := d.Node == "" || n == named
+		hasProgram := n.Kit || !s.NeedsKit() || s.Code != ""
+		allowed := !n.NoExec && !n.Draining && isRequested && hasProgram
 		allowed = allowed && n.Capacity.Covers(s.Resources())
 		// Iterate in any order: all must match.
 		for key, want := range s.Where {
@@ -102,7 +104,8 @@ func (v View) hasGPUsOf(memory uint64, count int, s *Spec) bool {
 		}
 		large := 0
 		for _, g := range n.GPUs {
-			if g.Memory >= memory && g.IsModel(s.Where[WhereGPU]) && (d.Node == "" || len(d.Indexes) == 0 || slices.Contains(d.Indexes, g.Index)) {
+			isChosen := d.Node == "" || len(d.Indexes) == 0 || slices.Contains(d.Indexes, g.Index)
+			if g.Memory >= memory && g.IsModel(s.Where[WhereGPU]) && isChosen {
 				large++
 			}
 		}

@@ -35,7 +35,8 @@ func (s Strike) replaces(old Strike) bool {
 	if s.Mismatch == "" {
 		return old.Mismatch == "" && s.Experiment == old.Experiment
 	}
-	return s.Mismatch == old.Mismatch && s.Model == old.Model && s.Tree == old.Tree && (s.Tree != "" || s.Batch == old.Batch)
+	hasSameEnvironment := s.Tree == old.Tree && (s.Tree != "" || s.Batch == old.Batch)
+	return s.Mismatch == old.Mismatch && s.Model == old.Model && hasSameEnvironment
 }
 
 // StrikeError returns the last error of a strike's experiment on the node, or the zero message.

@@ -28,7 +28,8 @@ func (n DatasetName) compare(o DatasetName) int {
 // ValidDatasetName reports whether name is usable as a directory name and in NAME=PATH.
 func ValidDatasetName(name string) bool {
 	for i, r := range name {
-		if !unicode.IsLetter(r) && !unicode.IsDigit(r) && (i == 0 || !unicode.IsMark(r) && !strings.ContainsRune("._-+", r)) {
+		mayFollow := unicode.IsMark(r) || strings.ContainsRune("._-+", r)
+		if !unicode.IsLetter(r) && !unicode.IsDigit(r) && (i == 0 || !mayFollow) {
 			return false
 		}
 	}

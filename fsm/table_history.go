@@ -129,8 +129,9 @@ const million = 1_000_000
 // notePace records when an attempt first reported its current progress.
 func (t *tx) notePace(a *Attempt, r *Results) {
 	now := Reached{After: millisBetween(a.StartedAt, t.now), Done: int64(r.Fraction * million)}
+	isUnchanged := a.Pace != nil && now.Done == a.Pace.Newest.Done
 	switch old := a.Pace; {
-	case t.meta.version() < Version7 || !a.Open() || now.Done == 0 || old != nil && now.Done == old.Newest.Done:
+	case t.meta.version() < Version7 || !a.Open() || now.Done == 0 || isUnchanged:
 		return
 	case old != nil && now.Done > old.Newest.Done:
 		a.Pace = &Pace{First: old.First, Newest: now}

@@ -124,7 +124,9 @@ func (r *Range) valid() bool {
 		return true
 	}
 	whole := r.Min == math.Trunc(r.Min) && r.Step == math.Trunc(r.Step) && r.Step >= 1
-	return r.Min < r.Max && r.Min >= -MaxRangeNumber && r.Max <= MaxRangeNumber && r.Step >= 0 && (!r.Log || r.Min > 0) && (!r.Integer || whole)
+	isInBounds := r.Min < r.Max && r.Min >= -MaxRangeNumber && r.Max <= MaxRangeNumber && r.Step >= 0
+	fitsScale := !r.Log || r.Min > 0
+	return isInBounds && fitsScale && (!r.Integer || whole)
 }
 
 // Size returns the number of distinct combinations of values.
@@ -177,11 +179,16 @@ func (s *Search) Has(p Point) bool {
 // valid reports whether a search may be submitted. Package spec reports detailed errors to the user
 // before this check.
 func (s *Search) valid() bool {
-	return s.Trials >= 1 && s.Trials <= MaxBatch && s.Added == 0 && len(s.Points) == 0 && s.FirstCheck >= 0 &&
-		(s.Method == SearchTPE || s.Method == SearchRandom) &&
-		(s.Stop == "" || s.Stop == StopMedian || s.Stop == StopHalving && s.Factor >= 2) &&
-		(s.Goal == Min || s.Goal == Max || s.Goal == "" && s.Metric == "") &&
-		len(s.Ranges) > 0 && !slices.ContainsFunc(s.Ranges, func(r Range) bool { return !r.valid() })
+	isNew := s.Added == 0 && len(s.Points) == 0
+	hasMethod := s.Method == SearchTPE || s.Method == SearchRandom
+	hasStop := s.Stop == "" || s.Stop == StopMedian || s.Stop == StopHalving && s.Factor >= 2
+	hasGoal := s.Goal == Min || s.Goal == Max || s.Goal == "" && s.Metric == ""
+	hasRanges := len(s.Ranges) > 0 && !slices.ContainsFunc(s.Ranges, func(r Range) bool { return !r.valid() })
+	return s.Trials >= 1 && s.Trials <= MaxBatch && isNew && s.FirstCheck >= 0 &&
+		hasMethod &&
+		hasStop &&
+		hasGoal &&
+		hasRanges
 }
 
 // seeded returns the search as it is stored, with the sweep's ID as the default seed.

@@ -98,7 +98,9 @@ func TestFilesThatChangeUnderTheReader(t *testing.T) {
 				_, err = f.Seek(500_005, io.SeekStart)
 				must(t, err)
 				got, err := io.ReadAll(f)
-				if whole := string(got) == text[500_005:]; !whole && (err == nil && name != "shrinks" || c.wrong != nil && !errors.Is(err, c.wrong)) || strings.ContainsAny(string(got), "AX") {
+				whole := string(got) == text[500_005:]
+				hasWrongError := err == nil && name != "shrinks" || c.wrong != nil && !errors.Is(err, c.wrong)
+				if !whole && hasWrongError || strings.ContainsAny(string(got), "AX") {
 					t.Errorf("read on: %d bytes, %v", len(got), err)
 				}
 			})

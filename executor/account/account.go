@@ -32,7 +32,12 @@ type Account struct {
 
 // Validate rejects root, regardless of the requester.
 func (a *Account) Validate() error {
-	if a != nil && (a.UID == 0 || a.GID == 0 || a.UID == ^uint32(0) || a.GID == ^uint32(0) || a.Umask > 0o777) {
+	if a == nil {
+		return nil
+	}
+	isRoot := a.UID == 0 || a.GID == 0
+	isUnset := a.UID == ^uint32(0) || a.GID == ^uint32(0)
+	if isRoot || isUnset || a.Umask > 0o777 {
 		return fmt.Errorf("an experiment may not run as user %d, group %d", a.UID, a.GID)
 	}
 	return nil

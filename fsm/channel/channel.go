@@ -207,7 +207,8 @@ func mailto(u *url.URL) (Channel, bool) {
 // smtps://…
 func MailServer(text string) error {
 	u, err := url.Parse(text)
-	if err != nil || u.Scheme != "smtp" && u.Scheme != "smtps" || u.Hostname() == "" || strings.Trim(u.Path, "/") != "" || len(text) > MaxLength {
+	isSMTP := err == nil && (u.Scheme == "smtp" || u.Scheme == "smtps")
+	if !isSMTP || u.Hostname() == "" || strings.Trim(u.Path, "/") != "" || len(text) > MaxLength {
 		return message.Err("notify.mail_server_invalid")
 	}
 	return nil

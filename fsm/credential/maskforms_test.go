@@ -217,7 +217,8 @@ func FuzzMask(f *testing.F) {
 		NewMask([]string{secret}).InPlace(shown)
 		for i, b := range shown {
 			inside := len(secret) >= LeastMasked && i >= len(before) && i < len(before)+len(secret)
-			if b != '*' && (b != text[i] || inside && b != '\n' && b != '\r') {
+			isLineEnd := b == '\n' || b == '\r'
+			if b != '*' && (b != text[i] || inside && !isLineEnd) {
 				t.Fatalf("%q became %q", text, shown)
 			}
 		}

@@ -24,8 +24,10 @@ func IsValue(name, value string) bool {
 // IsVariable reports whether an environment variable holds a credential. It is less strict about
 // the value than IsValue, because variables named like keys are rarely anything else.
 func IsVariable(name, value string) bool {
-	return IsValue(name, value) || len(Find(value)) > 0 ||
-		IsName(name) && strings.ContainsAny(value, "0123456789") && !ordinary().MatchString(value) && !number().MatchString(value)
+	if IsValue(name, value) || len(Find(value)) > 0 {
+		return true
+	}
+	return IsName(name) && strings.ContainsAny(value, "0123456789") && !ordinary().MatchString(value) && !number().MatchString(value)
 }
 
 // IsName reports whether a setting with this name may be a credential, depending on its value.

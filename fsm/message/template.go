@@ -65,7 +65,10 @@ func nextPlace(text string) (from, to int) {
 		}
 		rest := text[from+1:]
 		name := len(rest) - len(strings.TrimLeft(rest, "abcdefghijklmnopqrstuvwxyz0123456789_"))
-		if end := strings.IndexByte(rest, '}'); name > 0 && end >= name && (strings.IndexByte("}|", rest[name]) >= 0 || end == name+1 && strings.IndexByte(",;~", rest[name]) >= 0) {
+		end := strings.IndexByte(rest, '}')
+		hasName := name > 0 && end >= name
+		hasMark := hasName && end == name+1 && strings.IndexByte(",;~", rest[name]) >= 0
+		if hasName && (strings.IndexByte("}|", rest[name]) >= 0 || hasMark) {
 			return from, from + end + 2
 		}
 	}

@@ -27,7 +27,9 @@ func (a *allowance) room(gpus int64, experiment uint64) bool {
 
 // counts reports whether a run uses the allowance.
 func (a *allowance) counts(r *run) bool {
-	return r.gpus > 0 && (a.User != "" && r.batch.User == a.User && !r.beyondLimit() || a.Project != "" && r.batch.Spec.ProjectName() == a.Project)
+	isOfUser := r.gpus > 0 && a.User != "" && r.batch.User == a.User && !r.beyondLimit()
+	isOfProject := r.gpus > 0 && a.Project != "" && r.batch.Spec.ProjectName() == a.Project
+	return isOfUser || isOfProject
 }
 
 // allowances caches the allowance of each user and project during a pass. GPU use is not counted if

@@ -429,7 +429,8 @@ func TestEstimatesAreConsistent(t *testing.T) {
 				t.Fatalf("experiment %d: Why has %+v, Predict %+v", e.ID, *got, want)
 			case got.Basis.IsZero(), !got.Known() && (!got.Earliest.IsZero() || !got.Latest.IsZero()):
 				t.Fatalf("experiment %d: %+v", e.ID, *got)
-			case got.Known() && (got.Overrun || got.Earliest.Before(l.now) || got.Expected.Before(got.Earliest) || !got.Latest.IsZero() && got.Latest.Before(got.Expected)):
+			case got.Known() && (got.Overrun || got.Earliest.Before(l.now) || got.Expected.Before(got.Earliest)),
+				got.Known() && !got.Latest.IsZero() && got.Latest.Before(got.Expected):
 				t.Fatalf("experiment %d at %s: %+v", e.ID, l.now, *got)
 			}
 		}

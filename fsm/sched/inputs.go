@@ -96,7 +96,8 @@ func (s *survey) attainable(n *need, in input) bool {
 				continue
 			}
 		}
-		suits := returns(m) && !m.NoExec && !m.Draining && len(m.GPUs) >= n.gpus && (n.node == "" || m.ID == n.nodeID)
+		isRequested := n.node == "" || m.ID == n.nodeID
+		suits := returns(m) && !m.NoExec && !m.Draining && len(m.GPUs) >= n.gpus && isRequested
 		if !suits {
 			v := s.judge(n, m)
 			suits = v.eligible() || v.lacking == unchecked || v.lacking == unanswered

@@ -178,7 +178,8 @@ func (sl *slicer) freedSlots(h *recipient) (slots []slot) {
 	for _, m := range s.machines {
 		before := len(slots)
 		for _, c := range m.cards {
-			if c.recipient() == 0 && (slices.ContainsFunc(c.runs, leaves) || slices.Contains(freed, c) && (len(c.runs) == 0 || c.runs[0].share > 0)) {
+			isFreed := slices.Contains(freed, c) && (len(c.runs) == 0 || c.runs[0].share > 0)
+			if c.recipient() == 0 && (slices.ContainsFunc(c.runs, leaves) || isFreed) {
 				slots = append(slots, slot{machine: m, card: c, runs: slices.DeleteFunc(slices.Clone(c.runs), func(r *run) bool { return !leaves(r) })})
 			}
 		}
@@ -267,7 +268,10 @@ func (sl *slicer) mayPause(q *fsm.Queued) bool {
 	if sl.lowest > fsm.Urgent || sl.searches >= mostSearches || len(sl.awaited) >= mostRecipients {
 		return false
 	}
-	return sl.anyBorrowed || sl.lowest < q.Priority || sl.lowest == q.Priority && (sl.requesterOf(q, false).rank < sl.worst || q.Slots > 1 && !sl.reserver.keeping)
+	if sl.anyBorrowed || sl.lowest < q.Priority {
+		return true
+	}
+	return sl.lowest == q.Priority && (sl.requesterOf(q, false).rank < sl.worst || q.Slots > 1 && !sl.reserver.keeping)
 }
 
 // progress is how far pauses get a pending experiment.
@@ -294,7 +298,7 @@ func (sl *slicer) pauseFor(q *fsm.Queued, n *need, over []*allowance) progress {
 	b := sl.requesterOf(q, q == rs.promised || !rs.keeping && rs.starves(n))
 	if h != nil {
 		h.requester = &b
-	} else if f := n.lastRefused; f != nil && over == nil && !b.keeps && b.rank >= f.rank && b.Priority == f.Priority && (b.Batch == f.Batch || f.Submission.Count == 1) {
+	} else if f := n.lastRefused; f != nil && over == nil && b.faresNoBetterThan(f) {
 		return noPause
 	}
 	doubtful := func(v *victim) bool { return sl.doubtful(v.run, b) }

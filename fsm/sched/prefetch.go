@@ -362,7 +362,8 @@ func (f *prefetcher) slotsOn(q *fsm.Queued, n *need, v match) (slots []candidate
 	}
 	for i, c := range v.cards {
 		standing := n.standing(c)
-		if !n.asked(c) || standing == unwell || standing == foreign || standing == short && len(c.runs) == 0 {
+		isTooSmall := standing == short && len(c.runs) == 0
+		if !n.asked(c) || standing == unwell || standing == foreign || isTooSmall {
 			continue
 		}
 		preempts := q.Priority == fsm.Urgent && !slices.ContainsFunc(c.runs, func(r *run) bool { return !f.reserver.yields(r, q) })

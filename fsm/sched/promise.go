@@ -103,7 +103,8 @@ func (s *survey) largestRuns() map[string]int64 {
 // noteWaiter records the candidates for the next promise among the experiments of the highest
 // priority that is waiting for GPUs.
 func (rs *reserver) noteWaiter(q *fsm.Queued, n *need) {
-	if n.gpus == 0 && !n.large() && !n.outsized || rs.first.Queued != nil && q.Priority < rs.first.Priority {
+	isSmallCPURun := n.gpus == 0 && !n.large() && !n.outsized
+	if isSmallCPURun || rs.first.Queued != nil && q.Priority < rs.first.Priority {
 		return
 	}
 	since := q.QueuedAt.Unix()

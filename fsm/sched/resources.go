@@ -106,7 +106,8 @@ func (n *need) crowded(m *machine) bool {
 // noteShortage records whether a need that found no place could have slots but for cores or memory.
 // Smaller reservations could then pass it forever.
 func (pl *placer) noteShortage(n *need) {
-	if n.resources.IsZero() || n.probed || n.gpus > pl.freeCards || n.gpus == 0 && pl.freeSlots == 0 {
+	lacksSlots := n.gpus > pl.freeCards || n.gpus == 0 && pl.freeSlots == 0
+	if n.resources.IsZero() || n.probed || lacksSlots {
 		return
 	}
 	n.probed = true

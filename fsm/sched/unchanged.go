@@ -17,7 +17,8 @@ const forecastAge = time.Minute
 // free one. A copy that completes or fails changes the state, and so always causes a new plan.
 func Unchanged(before Input, plan Plan, now Input) bool {
 	passed, limits := now.Now.Sub(before.Now), now.Limits.orDefault()
-	if !plan.Empty() || before.View != now.View || passed >= forecastAge || plan.Wake > 0 && passed >= plan.Wake {
+	isDue := passed >= forecastAge || plan.Wake > 0 && passed >= plan.Wake
+	if !plan.Empty() || before.View != now.View || isDue {
 		return false
 	}
 	whole := map[string]bool{} // GPUs held exclusively by one attempt
@@ -31,8 +32,8 @@ func Unchanged(before Input, plan Plan, now Input) bool {
 	}
 	same := func(a, b GPUHealth) bool {
 		const step = 64 << 20
-		return a.UUID == b.UUID && a.State == b.State && a.Foreign == b.Foreign && a.Outside.like(b.Outside) &&
-			(whole[a.UUID] || a.MemoryTotal == b.MemoryTotal && a.MemoryUsed/step == b.MemoryUsed/step)
+		hasSameMemory := whole[a.UUID] || a.MemoryTotal == b.MemoryTotal && a.MemoryUsed/step == b.MemoryUsed/step
+		return a.UUID == b.UUID && a.State == b.State && a.Foreign == b.Foreign && a.Outside.like(b.Outside) && hasSameMemory
 	}
 	for n := range now.View.Nodes() {
 		a, was := before.Health[n.ID]

@@ -148,6 +148,12 @@ type requester struct {
 	keeps bool
 }
 
+// faresNoBetterThan reports whether b cannot find runs to pause where refused has found none.
+func (b requester) faresNoBetterThan(refused *requester) bool {
+	hasNoOtherVictims := b.Batch == refused.Batch || refused.Submission.Count == 1
+	return !b.keeps && b.rank >= refused.rank && b.Priority == refused.Priority && hasNoOtherVictims
+}
+
 // mustReturn reports whether a run got its GPUs on the condition that it gives them back to b.
 func (sl *slicer) mustReturn(v *victim, b requester) bool {
 	if v.backfill == fsm.BackfillPausable {
@@ -215,7 +221,10 @@ func (sl *slicer) available(r *run, b requester, over []*allowance) bool {
 		return false
 	}
 	v := r.victim
-	return r.stopping || sl.reclaims(r, b) || v != nil && v.ready <= sl.s.at && sl.yields(v, b) && !sl.pausedWithoutUse(v, b)
+	if r.stopping || sl.reclaims(r, b) {
+		return true
+	}
+	return v != nil && v.ready <= sl.s.at && sl.yields(v, b) && !sl.pausedWithoutUse(v, b)
 }
 
 // reliableSlots is like search for the available runs that b can count on.
@@ -278,7 +287,9 @@ func (sl *slicer) cost(b requester, want int, slots ...slot) score {
 	var counted []*run
 	best := fsm.Rank(math.MaxInt64)
 	for _, s := range slots {
-		own = own || s.card != nil && s.card.recipient() == b.ID || len(slots) == 1 && len(s.runs) == 0
+		isPromised := s.card != nil && s.card.recipient() == b.ID
+		isIdle := len(slots) == 1 && len(s.runs) == 0
+		own = own || isPromised || isIdle
 		for _, r := range s.runs {
 			own = own || r.request.waiter == b.ID
 			v := r.victim
@@ -287,7 +298,8 @@ func (sl *slicer) cost(b requester, want int, slots ...slot) score {
 			}
 			counted, gpus, best, wait = append(counted, r), gpus+r.gpus, min(best, v.rank), max(wait, sl.waitClass(v))
 			killed = killed || v.reclaimable
-			ignored = ignored || v.every == 0 && (r.request.waiter != 0 || r.attempt != nil && !r.attempt.PauseWithdrawnAt.IsZero())
+			wasAsked := r.request.waiter != 0 || r.attempt != nil && !r.attempt.PauseWithdrawnAt.IsZero()
+			ignored = ignored || v.every == 0 && wasAsked
 			if !sl.mustReturn(v, b) {
 				entitled, priority = true, max(priority, v.e.Standing())
 			}

@@ -268,7 +268,9 @@ func (f *filler) usualDataset(agent, part string) string {
 	if train := f.get("dataset.train"); train != nil && train.IsScalar() && !train.IsNull() {
 		return splitOf(train.Text, part)
 	}
-	if all := f.get("dataset"); agent != usualAgent || all != nil && !all.IsNull() && (!all.IsMap() || len(all.Pairs) > 0) {
+	all := f.get("dataset")
+	namesDataset := all != nil && !all.IsNull()
+	if agent != usualAgent || namesDataset && (!all.IsMap() || len(all.Pairs) > 0) {
 		return ""
 	}
 	return splitOf(usualDataset, part)

@@ -189,7 +189,8 @@ func HiddenAxes(axes []fsm.Axis) []fsm.Axis {
 	for i, a := range axes {
 		named := credential.IsName(a.Key)
 		for j, v := range a.Values {
-			if !named && (len(v) == 0 || v[0] != '"' && v[0] != '[' && v[0] != '{') {
+			mayHaveText := len(v) > 0 && (v[0] == '"' || v[0] == '[' || v[0] == '{')
+			if !named && !mayHaveText {
 				continue // most are numbers, and there may be 10,000
 			}
 			text := string(v)

@@ -41,7 +41,8 @@ func PassedBy(s *fsm.Spec) *Passed {
 // that may belong to it.
 func (p *Passed) typed(key string) (value json.RawMessage, words []string) {
 	args := p.args[cmdline.CanonicalKey(key)]
-	if len(args) == 0 || isOwnKey(p.spec, key) || !cmdline.Consistent(args) || p.used[cmdline.CanonicalKey(key)] && len(p.command.Calls) > 1 {
+	isAmbiguous := len(args) > 0 && p.used[cmdline.CanonicalKey(key)] && len(p.command.Calls) > 1
+	if len(args) == 0 || isOwnKey(p.spec, key) || !cmdline.Consistent(args) || isAmbiguous {
 		return nil, nil
 	}
 	for _, a := range args {

@@ -293,7 +293,8 @@ func TestJobsReachNothingOfOthers(t *testing.T) {
 		line = strings.TrimSpace(line)
 		does, what, _ := strings.Cut(line, " ")
 		below := strings.TrimPrefix(what, m.DataDir()+"/")
-		shared := (does == "opens" || does == "reads") && (below == "data" || below == "python" || strings.HasPrefix(below, "python/"))
+		onlyReads := does == "opens" || does == "reads"
+		shared := onlyReads && (below == "data" || below == "python" || strings.HasPrefix(below, "python/"))
 		if !shared && line != "tried all" {
 			bad = append(bad, line)
 		}

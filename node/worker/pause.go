@@ -125,7 +125,8 @@ func (p *pauser) serve(ctx context.Context, a *fsm.Attempt, t *task, w *pauseWai
 func (p *pauser) ready(a *fsm.Attempt, w *pauseWait) bool {
 	published, written := p.newer(a, w.since)
 	follows := a.Rank(p.replica.ID()) > 0
-	if follows && !slices.Contains(a.Pause.Ready, a.Node) || !follows && !published && !written {
+	hasSaved := published || written
+	if follows && !slices.Contains(a.Pause.Ready, a.Node) || !follows && !hasSaved {
 		return false
 	}
 	if w.found.IsZero() {

@@ -43,8 +43,9 @@ func (w *Worker) afterPause(ctx context.Context, token fsm.Token, t *task, x exe
 	}
 	a := w.replica.View().Attempt(token)
 	signaled := x.Reason == supervisor.ReasonStopped && message.Decode(x.Message) == supervisor.LeftOnRequest()
+	isPreempted := a != nil && !a.Preempting.IsZero() && !a.Pause.Committed()
 	switch {
-	case a == nil || !signaled || t.signaled.Load() || !a.Preempting.IsZero() && !a.Pause.Committed():
+	case a == nil || !signaled || t.signaled.Load() || isPreempted:
 		return x, false
 	case a.Pause == nil && a.PauseWithdrawnAt.IsZero() && t.asked.at.IsZero():
 		return x, false
@@ -61,7 +62,8 @@ func (w *Worker) wentOn(ctx context.Context, a *fsm.Attempt, signal asked, x exe
 		if r, was := w.o.Results(ctx, a.Token, ""), signal.progress; r != nil {
 			finished := x.Code == 0 && !r.HasSeveral() && r.Epochs > 0 && r.Fraction >= 1 && was.Fraction < 1
 			// A program may defer its exit to the end of the epoch, and was is up to a second old.
-			if finished || was.Epoch > 0 && r.Epoch > was.Epoch+2 && (r.Epoch == r.Epochs || x.EndedAt.Sub(signal.at) > time.Minute) {
+			ranOn := was.Epoch > 0 && r.Epoch > was.Epoch+2
+			if finished || ranOn && (r.Epoch == r.Epochs || x.EndedAt.Sub(signal.at) > time.Minute) {
 				return true
 			}
 		}

@@ -40,7 +40,8 @@ func (w *Worker) judgeRestart(ctx context.Context, token fsm.Token, t *task, exi
 		return outcome.Outcome{Class: fsm.ClassUserError, Message: failed, Ran: o.Ran, Usage: o.Usage}
 	case o.Class == fsm.ClassPaused || o.Class == fsm.ClassPreempted:
 		// A program that handles the request has probably saved somewhere.
-		seen.Unsaved = (t.signaled.Load() || !t.asked.at.IsZero()) && len(a.Gang) == 0 && a.Rejected.IsZero() && !a.Continues() && !saved()
+		wasAsked := t.signaled.Load() || !t.asked.at.IsZero()
+		seen.Unsaved = wasAsked && len(a.Gang) == 0 && a.Rejected.IsZero() && !a.Continues() && !saved()
 	case o.Mismatch != "", a.Discarded(), v.Unrequested(v.Experiment(a.Experiment), o.Missing) != nil:
 		// The machine is the cause, not the restart.
 	case !exited, len(ancestors) == 0, !a.Clean.IsZero():

@@ -137,7 +137,9 @@ func (l line) inRegion(best, low, high float64, alone bool) (values []float64, e
 // It does not cross 0, or 1 if the setting looks like a probability or a momentum.
 func (l line) beyond(last, inner float64) (values []float64) {
 	fraction := l.tried[0] >= 0 && l.tried[len(l.tried)-1] <= 1 && !l.log
-	if last == 0 && l.tried[0] == 0 || last == 1 && (fraction || l.integer && inner > 1) {
+	stopsAtZero := last == 0 && l.tried[0] == 0
+	stopsAtOne := last == 1 && (fraction || l.integer && inner > 1)
+	if stopsAtZero || stopsAtOne {
 		return nil
 	}
 	before := last
@@ -176,7 +178,8 @@ func (l line) tidied(values []float64, best float64) (out []float64) {
 		for _, v := range values {
 			short := l.tidy(v, digits)
 			out = append(out, short)
-			moved = moved || math.Abs(short-v) > math.Abs(v-best)/4 && math.Abs(v-best) > math.Abs(best)/1000 || v < 1 && short == 1
+			isTooCoarse := math.Abs(short-v) > math.Abs(v-best)/4 && math.Abs(v-best) > math.Abs(best)/1000
+			moved = moved || isTooCoarse || v < 1 && short == 1
 		}
 		if !moved {
 			break

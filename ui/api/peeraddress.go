@@ -35,7 +35,8 @@ func PeerAddress(text string) (string, error) {
 	noName := strings.ContainsFunc(host, func(r rune) bool {
 		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("-_.", r)
 	})
-	if host == "" || noName && noAddress != nil || noNumber != nil || number == 0 {
+	hasBadHost := host == "" || noName && noAddress != nil
+	if hasBadHost || noNumber != nil || number == 0 {
 		return "", message.Err("cluster.bad_peer", "peer", text)
 	}
 	return net.JoinHostPort(host, port), nil

@@ -46,7 +46,11 @@ func (t tools) lab(ctx context.Context, _ nothing) (string, error) {
 	}
 	for _, d := range devices {
 		l.line("")
-		l.line("machine %s: %s%s", clean(d.Name), d.State, map[bool]string{true: ", not accepting new work"}[d.Draining || d.NoExec])
+		state := d.State
+		if d.Draining || d.NoExec {
+			state += ", not accepting new work"
+		}
+		l.line("machine %s: %s", clean(d.Name), state)
 		for _, g := range d.GPUs {
 			if d.Offline() {
 				l.line("  GPU %d, %s: offline", g.Index, clean(g.Name))

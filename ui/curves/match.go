@@ -136,7 +136,8 @@ func (m *matcher) match(s *metrics.Series, split metricname.Split) (formats.Poin
 	offset := s.All.From - m.goal.All.From
 	paired := s.All.N == m.goal.All.N && s.All.To-m.goal.All.To == offset || m.inEpoch.count == 1 && !math.IsNaN(end.Epoch)
 	interval := (m.goal.All.To - m.goal.All.From) / float64(m.goal.All.N-1) // NaN for a single value
-	if paired && offset != 0 && math.Abs(offset) <= fewSteps && !(math.Abs(offset) >= interval) && (s.File == m.goal.File || s.All.N > 1) {
+	isShifted := offset != 0 && math.Abs(offset) <= fewSteps && !(math.Abs(offset) >= interval)
+	if paired && isShifted && (s.File == m.goal.File || s.All.N > 1) {
 		if p, found := m.pick(s, stepOf, step+offset, step+offset, m.atStep, running); found && (!running || s.All.N == m.goal.All.N) {
 			return p, true
 		}

@@ -81,7 +81,8 @@ var (
 // is computed from the curves; if that fails for a running experiment, the stored row is returned.
 func Row(ctx context.Context, charts Charts, v fsm.View, e *fsm.Experiment, metric string, goal fsm.Goal) (*ResultRow, error) {
 	stored, a := Stored(e, metric, goal), v.Attempt(e.Token)
-	if a == nil || a.FilesDeleted || charts == nil || stored != nil && !a.Open() {
+	canRead := a != nil && !a.FilesDeleted && charts != nil
+	if !canRead || (stored != nil && !a.Open()) {
 		return stored, nil
 	}
 	valuesUnknown := e.Training != nil && e.Results == nil

@@ -42,7 +42,10 @@ func packageDirs(t *testing.T) []string {
 		if err != nil {
 			return err
 		}
-		if name := d.Name(); d.IsDir() && (name == "testdata" || name == "third_party" || name == "node_modules" || name != "." && name[0] == '.') {
+		name := d.Name()
+		isHidden := name != "." && name[0] == '.'
+		isSkipped := name == "testdata" || name == "third_party" || name == "node_modules"
+		if d.IsDir() && (isSkipped || isHidden) {
 			return fs.SkipDir
 		}
 		if dir := filepath.Dir(path); filepath.Ext(path) == ".go" && !slices.Contains(dirs, dir) {

@@ -90,7 +90,8 @@ const HeadingPrefix = "section-"
 
 // xmlRune replaces the characters that XML does not allow.
 func xmlRune(r rune) rune {
-	if r < ' ' && r != '\t' && r != '\n' && r != '\r' || r == 0xFFFE || r == 0xFFFF {
+	isControl := r < ' ' && r != '\t' && r != '\n' && r != '\r'
+	if isControl || r == 0xFFFE || r == 0xFFFF {
 		return '\uFFFD'
 	}
 	return r

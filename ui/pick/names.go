@@ -194,12 +194,13 @@ func (n checkpointNames) savedAt(all []checkpoint, p *peak) (at []checkpoint, wh
 		} else if !math.IsNaN(c.number) {
 			c.epoch = c.number
 		}
+		isInEpoch := c.epoch == p.epoch || math.IsNaN(p.epoch)
 		switch {
 		case !math.IsNaN(c.epoch) && (math.IsNaN(c.step) || p.step == p.epoch):
 			byEpoch = append(byEpoch, c)
 		case math.IsNaN(c.epoch) && c.step == p.step,
 			// Lightning logs a step under its index, and names a checkpoint by the number of steps.
-			!math.IsNaN(c.epoch) && (c.step == p.step || c.step == p.step+1) && (c.epoch == p.epoch || math.IsNaN(p.epoch)):
+			!math.IsNaN(c.epoch) && (c.step == p.step || c.step == p.step+1) && isInEpoch:
 			at = append(at, c)
 		}
 	}

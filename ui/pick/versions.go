@@ -68,7 +68,8 @@ func (c *Picker) savedAtPeak(ctx context.Context, e *fsm.Experiment, p *peak) (n
 		c.GuessGoal(p.metric, e)
 	}
 	at, atWhy := names.savedAt([]checkpoint{v.checkpoint}, p)
-	isKnown := len(why) > 0 || v.peak.Window.Observed || isConfirmed || (len(at) > 0 && atWhy.basis == atPeak)
+	isNamed := len(at) > 0 && atWhy.basis == atPeak
+	isKnown := len(why) > 0 || v.peak.Window.Observed || isConfirmed || isNamed
 	if !isKnown {
 		c.Guesses = append(c.Guesses, message.New("pick.time_guessed"))
 	}

@@ -166,7 +166,10 @@ func (s *Presenter) find(q Query) (rows []row, counts map[fsm.Status]int, paused
 // Matches reports whether a query selects an experiment, ignoring the status. node is the ID of the
 // machine that the query filters by.
 func (s *Presenter) Matches(e *fsm.Experiment, q Query, node string) bool {
-	if q.Project != "" && e.Project != q.Project || q.User != "" && e.User != q.User || q.Sweep != 0 && e.Batch != q.Sweep || !q.during(e) {
+	isOfOtherProject := q.Project != "" && e.Project != q.Project
+	isOfOtherUser := q.User != "" && e.User != q.User
+	isOfOtherSweep := q.Sweep != 0 && e.Batch != q.Sweep
+	if isOfOtherProject || isOfOtherUser || isOfOtherSweep || !q.during(e) {
 		return false
 	}
 	if q.ids != nil && !q.ids[e.ID] {

@@ -61,7 +61,8 @@ func mayBePreempted(why message.Message) []api.Problem {
 func mayRunOn(v fsm.View, s *fsm.Spec, ids []string) bool {
 	return slices.ContainsFunc(ids, func(id string) bool {
 		n := v.Node(id)
-		if n == nil || n.Removed || n.NoExec || s.Device.Node != "" && v.FindNode(s.Device.Node) != n {
+		wantsOther := s.Device.Node != "" && v.FindNode(s.Device.Node) != n
+		if n == nil || n.Removed || n.NoExec || wantsOther {
 			return false
 		}
 		for key, want := range s.Where {

@@ -79,7 +79,8 @@ func WarnKits(v fsm.View, s *fsm.Spec) []api.Problem {
 	var told []string
 	seen := map[string]bool{}
 	for n := range v.Nodes() {
-		if n.KitCode == "" || n.NoExec || s.Device.Node != "" && s.Device.Node != n.Name && s.Device.Node != n.ID {
+		wantsOther := s.Device.Node != "" && s.Device.Node != n.Name && s.Device.Node != n.ID
+		if n.KitCode == "" || n.NoExec || wantsOther {
 			continue
 		}
 		seen[n.KitCode] = true

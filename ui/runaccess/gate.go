@@ -149,7 +149,8 @@ func (f Files) readsProject(v fsm.View, e *fsm.Experiment) bool {
 	}
 	if f.kind == jobReader { // roles belong to tokens, which a submission does not record
 		for a := range v.AllAccess() {
-			if (a.Kind == fsm.AccessUser || a.Kind == fsm.AccessSession) && a.User == f.user && a.Role == fsm.Admin && !a.Expired(time.Now()) {
+			isOfUser := (a.Kind == fsm.AccessUser || a.Kind == fsm.AccessSession) && a.User == f.user
+			if isOfUser && a.Role == fsm.Admin && !a.Expired(time.Now()) {
 				return true
 			}
 		}

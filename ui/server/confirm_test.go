@@ -37,7 +37,8 @@ func TestWhatCannotStartIsAskedAbout(t *testing.T) {
 		{"very many, by a script", many, api.AskMistakes, ""},
 	} {
 		code, e := add(c.config, c.ask)
-		if c.says == "" && code != http.StatusCreated || c.says != "" && (code != api.StatusAsk || !strings.Contains(e.Detail, c.says)) {
+		isAsked := code == api.StatusAsk && strings.Contains(e.Detail, c.says)
+		if c.says == "" && code != http.StatusCreated || c.says != "" && !isAsked {
 			t.Errorf("%s: %d %s, want %q", c.name, code, e.Detail, c.says)
 		}
 	}

@@ -50,7 +50,8 @@ type level struct {
 func (b *builder) build(ctx context.Context, target string) (err error) {
 	defer b.copier.close()
 	c, room := b.cache, b.survey.room
-	b.hasRoom = room > 0 && room <= maxExternal &&
+	isWithinLimit := room > 0 && room <= maxExternal
+	b.hasRoom = isWithinLimit &&
 		(c.cfg.MakeRoom == nil || c.cfg.MakeRoom(ctx, b.tree.Summary, room) == nil) && c.checkFree(room) == nil
 	b.layout, err = openLayout(b.tree.path(manifestFile))
 	if err != nil {

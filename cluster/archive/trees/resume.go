@@ -89,8 +89,8 @@ func (in *Incoming) verify(ctx context.Context, done []byte) error {
 // Write permissions are restored when they are needed.
 // Python discards a compiled module if the time of its source differs.
 func canStandFor(st *unix.Stat_t, e *entry) bool {
-	return isRegular(st) && st.Size == e.size && st.Mode&0o7555 == e.copyMode()&0o555 &&
-		(st.Mtim.Nano() == e.mtime || !strings.HasSuffix(e.path, ".py"))
+	keepsBytecodeValid := st.Mtim.Nano() == e.mtime || !strings.HasSuffix(e.path, ".py")
+	return isRegular(st) && st.Size == e.size && st.Mode&0o7555 == e.copyMode()&0o555 && keepsBytecodeValid
 }
 
 // unlinkUnfinished removes large files that lack blocks but have their final mode. Such a file is a hard

@@ -138,8 +138,9 @@ func (s *scanner) run(ctx context.Context) (_ *scanned, err error) {
 	}
 	// The check of an older version must not make the directory's cache forget the newer files.
 	older := known != nil && w.added > 0 && w.entries < known.entries()
+	isCached := known != nil && (older || known.id == about.ID)
 	switch {
-	case known != nil && (older || known.id == about.ID) && !s.hashed.Load() && !w.trusted:
+	case isCached && !s.hashed.Load() && !w.trusted:
 		err = os.Chtimes(cachePath, time.Time{}, time.Now())
 	case older:
 		err = s.cache.writeStatCache(cachePath+about.ID.String(), about.ID, manifest, stamps)

@@ -54,7 +54,8 @@ func (c *Cache) relatedTrees(t *tree) (others []*tree) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, o := range c.trees {
-		if o != t && o.Owner == t.Owner && o.Kind == t.Kind && (o.hasCopy || o.hasPartial) {
+		hasFiles := o.hasCopy || o.hasPartial
+		if o != t && o.Owner == t.Owner && o.Kind == t.Kind && hasFiles {
 			others = append(others, o)
 		}
 	}

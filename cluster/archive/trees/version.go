@@ -62,7 +62,8 @@ func (w *walker) isIntact(in place, name string, want *entry) bool {
 		return !isRegular(&st)
 	}
 	now := entry{path: want.path, size: st.Size}
-	return isRegular(&st) && st.Mtim.Nano() == want.mtime && (st.Size == 0 || w.recall(&now, stampOf(&st))) && now.digest == want.digest
+	isUntouched := isRegular(&st) && st.Mtim.Nano() == want.mtime
+	return isUntouched && (st.Size == 0 || w.recall(&now, stampOf(&st))) && now.digest == want.digest
 }
 
 // restoreBefore handles the version's entries that the walk has passed without finding them: those

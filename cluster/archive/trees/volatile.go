@@ -34,8 +34,8 @@ func (h *Header) isDisposable(e *entry) bool {
 	if h.Kind == Environment {
 		return strings.HasSuffix(e.path, "/__pycache__") || strings.Contains(e.path, "/__pycache__/")
 	}
-	return h.isVolatile(e.path) &&
-		(e.isFile() && e.size == 0 || e.isSharedMemory() || localdata.InScratchDir(e.path))
+	isEmpty := e.isFile() && e.size == 0
+	return h.isVolatile(e.path) && (isEmpty || e.isSharedMemory() || localdata.InScratchDir(e.path))
 }
 
 // isSharedMemory reports whether a file is the shared memory of LMDB or SQLite. The first process
@@ -43,8 +43,9 @@ func (h *Header) isDisposable(e *entry) bool {
 func (e *entry) isSharedMemory() bool {
 	const sqliteRegion = 32 << 10
 	_, name := split(e.path)
-	return e.isFile() && !e.isLarge() &&
-		(name == "lock.mdb" || strings.HasSuffix(name, "mdb-lock") || strings.HasSuffix(name, "-shm") && e.size%sqliteRegion == 0)
+	isLMDB := name == "lock.mdb" || strings.HasSuffix(name, "mdb-lock")
+	isSQLite := strings.HasSuffix(name, "-shm") && e.size%sqliteRegion == 0
+	return e.isFile() && !e.isLarge() && (isLMDB || isSQLite)
 }
 
 func (t *tree) savedPath(e *entry) string { return filepath.Join(t.dir, savedDir, e.digest.String()) }

@@ -112,7 +112,9 @@ func (d *download) tick(ctx context.Context, peers []*peer) bool {
 		}
 		hope = hope || p.Complete
 		// A holder that is still opening the tree, or has requests to respond to, gets more time.
-		waiting = waiting || s == nil && p.Complete && p.err == nil || s != nil && (s.seed || len(s.queue) > 0)
+		isOpening := s == nil && p.Complete && p.err == nil
+		isServing := s != nil && (s.seed || len(s.queue) > 0)
+		waiting = waiting || isOpening || isServing
 	}
 	d.plan.expire(now, d.usable)
 	d.plan.dispatch(now)

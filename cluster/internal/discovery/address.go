@@ -51,7 +51,8 @@ func (l *Locator) DialMember(ctx context.Context, id, addr, protocol string) (ne
 	if err == nil {
 		return conn, nil
 	}
-	if n := l.State.View().Node(id); n != nil && n.Mesh != "" && n.Mesh != addr && (errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, mesh.ErrWrongPeer)) {
+	isNotThere := errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, mesh.ErrWrongPeer)
+	if n := l.State.View().Node(id); n != nil && n.Mesh != "" && n.Mesh != addr && isNotThere {
 		if conn, err := l.Mesh.Dial(ctx, id, n.Mesh, protocol); err == nil {
 			return conn, nil
 		}

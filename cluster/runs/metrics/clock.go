@@ -60,7 +60,11 @@ func (c clock) after(step float64) int {
 // at returns when the run was at a step, or NaN if nobody saw it coming.
 func (c clock) at(step float64) float64 {
 	i := c.after(step)
-	if len(c) < 2 || i == len(c) || c[i].Guessed || c[i].Step != step && (i == 0 || c[i-1].Guessed) {
+	if len(c) < 2 || i == len(c) || c[i].Guessed {
+		return math.NaN()
+	}
+	lacksEarlierTime := i == 0 || c[i-1].Guessed
+	if c[i].Step != step && lacksEarlierTime {
 		return math.NaN()
 	}
 	if c[i].Step == step {

@@ -51,7 +51,8 @@ func (d Dir) Find(context.Context) (found []runs.File, err error) {
 			return fs.SkipAll
 		}
 		if e.IsDir() {
-			if name != top && !mlflow.InMetrics(name+"/") && (formats.Skipped(e.Name()) || formats.OwnedByWandb(name) || strings.Count(name, "/") >= maxDirs) {
+			isSkipped := formats.Skipped(e.Name()) || formats.OwnedByWandb(name) || strings.Count(name, "/") >= maxDirs
+			if name != top && !mlflow.InMetrics(name+"/") && isSkipped {
 				return fs.SkipDir
 			}
 			if name != top && e.Name() == formats.CheckpointDir {

@@ -136,5 +136,6 @@ func (e *entry) covers(o *entry) bool {
 	if path.Base(e.File) != formats.TrainerState || e.Key == "train_loss" != strings.HasSuffix(o.Key, "train_loss") {
 		return false
 	}
-	return e.All.From < o.All.From || e.All.From == o.All.From && len(e.head) > 0 && len(o.head) > 0 && e.head[0] == o.head[0]
+	startsAlike := e.All.From == o.All.From && len(e.head) > 0 && len(o.head) > 0 && e.head[0] == o.head[0]
+	return e.All.From < o.All.From || startsAlike
 }

@@ -63,7 +63,9 @@ func (r *Run) lookAtStores(ctx context.Context, files []runs.File, now time.Time
 
 func (r *Run) lookAtStore(ctx context.Context, deadline time.Time, store *mlflow.Store, now time.Time, complete bool) (bool, error) {
 	old, version, began := r.sources[store.Path], store.Version(), time.Now()
-	if old != nil && (old.Identity == version && (!complete || old.Complete) || !complete && now.Before(old.rest)) {
+	isCurrent := old != nil && old.Identity == version && (!complete || old.Complete)
+	isResting := old != nil && !complete && now.Before(old.rest)
+	if isCurrent || isResting {
 		return false, nil
 	}
 	limited, cancel := context.WithDeadline(ctx, deadline)
@@ -102,7 +104,8 @@ func (r *Run) lookAtStore(ctx context.Context, deadline time.Time, store *mlflow
 	s.Notes, s.Complete, s.rest = notes, complete, now.Add(min(10*time.Since(began), 10*liveStoreTime))
 	// A write can follow a read within the resolution of file times, so a version counts as read only
 	// when a further read finds nothing.
-	if complete || values == 0 && !late && !damaged && !s.mlflow.Busy {
+	foundNothing := values == 0 && !late && !damaged && !s.mlflow.Busy
+	if complete || foundNothing {
 		s.Identity = version
 	}
 	r.mu.Unlock()

@@ -208,7 +208,8 @@ func eventPrefix(dir string, events map[string]bool) string {
 	split := formats.SplitWord(path.Base(dir))
 	labeled := split != "" && !events[dir]
 	for other := range events { // a sibling for another split removes all doubt
-		labeled = labeled || split != "" && other != dir && path.Dir(other) == path.Dir(dir) && formats.SplitWord(path.Base(other)) != ""
+		isSibling := split != "" && other != dir && path.Dir(other) == path.Dir(dir)
+		labeled = labeled || isSibling && formats.SplitWord(path.Base(other)) != ""
 	}
 	if labeled {
 		return path.Base(dir) + "/"
@@ -291,7 +292,9 @@ func (e *entry) same(o *entry) bool {
 	n := min(len(e.head), len(o.head))
 	rounded := formats.IsEvents(e.File) != formats.IsEvents(o.File) // Ultralytics' table has five digits or decimals
 	equal := func(a, b float32) bool {
-		return a == b || a != a && b != b || rounded && math.Abs(float64(a-b)) <= max(6e-6, 6e-5*math.Abs(float64(a))) && formats.Finite(float64(a))
+		bothNaN := a != a && b != b
+		isRounded := rounded && math.Abs(float64(a-b)) <= max(6e-6, 6e-5*math.Abs(float64(a))) && formats.Finite(float64(a))
+		return a == b || bothNaN || isRounded
 	}
 	if n == 0 || e.All.N == o.All.N && !equal(float32(e.All.Last), float32(o.All.Last)) {
 		return false

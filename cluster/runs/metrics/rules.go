@@ -49,6 +49,7 @@ func (r *Run) shown(all []*entry, fromOutput bool) []*entry {
 	}
 	fromOutput = fromOutput || !measured
 	return slices.DeleteFunc(all, func(e *entry) bool {
-		return !r.isRuled(e) && e.File != SystemFile && (ruled[e.Key] || e.Key == epochsKey || fromOutput != (e.File == outputFile))
+		isReplaced := ruled[e.Key] || e.Key == epochsKey || fromOutput != (e.File == outputFile)
+		return !r.isRuled(e) && e.File != SystemFile && isReplaced
 	})
 }

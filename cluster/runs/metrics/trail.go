@@ -94,7 +94,8 @@ func (s *Series) diverged(all []Series, split metricname.Split, w finiteLosses) 
 	case t.Tail <= t.Widest:
 		return false
 	case slices.ContainsFunc(all, func(o Series) bool {
-		return o.File == s.File && o.trail.Finite && o.trail.First == t.Since && (t.Tail == 1 || metricname.IsLoss(o.Key))
+		takesOver := o.File == s.File && o.trail.Finite && o.trail.First == t.Since
+		return takesOver && (t.Tail == 1 || metricname.IsLoss(o.Key))
 	}):
 		return false // the row of a final test, or the next phase of the training
 	case !w.training:

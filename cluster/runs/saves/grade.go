@@ -77,8 +77,10 @@ func gradeOf(name string) grade {
 	case model:
 		return weights
 	}
+	isBinary := !text && !data
+	mayBeModel := model || resumes || counted && holds != anything
 	switch {
-	case holds == tensors, !text && !data && (model || resumes || counted && holds != anything):
+	case holds == tensors, isBinary && mayBeModel:
 		return export
 	case holds != anything, resumes, counted:
 		return doubtful

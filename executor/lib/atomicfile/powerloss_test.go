@@ -67,7 +67,8 @@ func TestPowerLossDuringRename(t *testing.T) {
 	disk.EachCrash(func(c powerloss.Crash) error {
 		_, noOld := os.Stat(filepath.Join(c.Dir, "from"))
 		_, noNew := os.Stat(filepath.Join(c.Dir, "dir", "to"))
-		if noOld != nil && noNew != nil || c.After(renamed) && (noOld == nil || noNew != nil) {
+		isLost := noOld != nil && noNew != nil
+		if isLost || c.After(renamed) && (noOld == nil || noNew != nil) {
 			return fmt.Errorf("old name: %v; new name: %v", noOld, noNew)
 		}
 		return nil

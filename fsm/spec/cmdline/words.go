@@ -50,8 +50,9 @@ func shellWord(script string, from int) Word {
 		if open == 0 && strings.IndexByte(" \t\r"+shellOperators, c) >= 0 {
 			break
 		}
+		isEscape := c == '\\' && i+1 < len(script)
 		switch {
-		case c == '\\' && i+1 < len(script) && (open == 0 || open == '"' && strings.IndexByte("$`\"\\\n", script[i+1]) >= 0):
+		case isEscape && (open == 0 || open == '"' && strings.IndexByte("$`\"\\\n", script[i+1]) >= 0):
 			i++
 			if script[i] != '\n' {
 				text.WriteByte(script[i])

@@ -89,7 +89,9 @@ func (r *Relocation) replace(text []byte) (moved []byte, replaced []int) {
 }
 
 func isNameByte(c byte) bool {
-	return c >= 0x80 || c == '_' || c == '-' || c == '.' || '0' <= c && c <= '9' || 'a' <= c|0x20 && c|0x20 <= 'z'
+	isDigit := '0' <= c && c <= '9'
+	isLetter := 'a' <= c|0x20 && c|0x20 <= 'z'
+	return c >= 0x80 || c == '_' || c == '-' || c == '.' || isDigit || isLetter
 }
 
 // continuesPath reports whether a slash after text is inside a longer path. An option such as -I

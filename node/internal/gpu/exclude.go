@@ -31,8 +31,8 @@ func ParseExclusions(values []string) (Exclusions, error) {
 
 // names reports whether word is the index or UUID of a GPU, or of the GPU that it is an instance of.
 func names(word string, g GPU) bool {
-	return word == strconv.Itoa(g.Index) || strings.EqualFold(word, g.UUID) ||
-		g.Parent != "" && (strings.EqualFold(word, g.Parent) || word == strconv.Itoa(g.Index/100-1))
+	namesParent := g.Parent != "" && (strings.EqualFold(word, g.Parent) || word == strconv.Itoa(g.Index/100-1))
+	return word == strconv.Itoa(g.Index) || strings.EqualFold(word, g.UUID) || namesParent
 }
 
 // apply sets the state of the excluded GPUs, and returns a warning for each exclusion that names

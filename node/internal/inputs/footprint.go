@@ -37,7 +37,8 @@ func (s *Scans) describe(ctx context.Context, r trees.Result, dir string) fsm.Tr
 // newestOf returns the newest registered tree of a lineage, or nil.
 func newestOf(v fsm.View, h trees.Header) (newest *fsm.Tree) {
 	for t := range v.Trees() {
-		if t.Owner == h.Owner && t.Kind == fsm.TreeKind(h.Kind) && t.Lineage == h.Lineage && (newest == nil || t.CreatedAt.After(newest.CreatedAt)) {
+		isOfLineage := t.Owner == h.Owner && t.Kind == fsm.TreeKind(h.Kind) && t.Lineage == h.Lineage
+		if isOfLineage && (newest == nil || t.CreatedAt.After(newest.CreatedAt)) {
 			newest = t
 		}
 	}

@@ -155,7 +155,9 @@ func (l *loop) pass(v fsm.View, now, before needs, next *earliest) {
 		}
 		f := l.factsOf(v, id, r)
 		if r.doing != idle {
-			if f.tree == nil && r.doing != forget || r.doing == obtain && (f.here == nil || f.here.State != fsm.HolderWanted) {
+			isGone := f.tree == nil && r.doing != forget
+			isUnwanted := r.doing == obtain && (f.here == nil || f.here.State != fsm.HolderWanted)
+			if isGone || isUnwanted {
 				r.cancel()
 			}
 			continue

@@ -136,7 +136,9 @@ func sources(checkout fs.FS) (files []string, err error) {
 			return err
 		case d.IsDir() && !inKit:
 			return fs.SkipDir
-		case d.Type().IsRegular() && (inKit || path.Ext(name) == ".py") && info.Mode()&0o044 != 0 && !credential.IsFile(name):
+		case !inKit && path.Ext(name) != ".py":
+			return nil
+		case d.Type().IsRegular() && info.Mode()&0o044 != 0 && !credential.IsFile(name):
 			files = append(files, name)
 		}
 		return nil

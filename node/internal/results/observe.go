@@ -99,7 +99,9 @@ func (c *Charts) observe(ctx context.Context, v fsm.View, a *fsm.Attempt, o *ope
 
 // commitTakeover commits a takeover that differs from the last one. The caller holds x.mu.
 func (c *Charts) commitTakeover(ctx context.Context, a *fsm.Attempt, x *observation, t *fsm.Takeover) {
-	if last := cmp.Or(x.takeover, a.Takeover); t == nil || last != nil && last.Loaded == t.Loaded && last.Inferred == t.Inferred && last.At.Equal(t.At) {
+	last := cmp.Or(x.takeover, a.Takeover)
+	isKnown := t != nil && last != nil && last.Loaded == t.Loaded && last.Inferred == t.Inferred && last.At.Equal(t.At)
+	if t == nil || isKnown {
 		return
 	}
 	if c.commit(ctx, x, &fsm.Observe{Token: a.Token, Node: c.Self, Takeover: t}) {
@@ -147,7 +149,10 @@ func (x *observation) outside(v fsm.View, a *fsm.Attempt, final bool) (paths []s
 	for i, name := range slices.Concat(declared, x.facts.Outputs()) {
 		known := slices.ContainsFunc(slices.Concat(a.Outside, paths), func(dir string) bool { return subpath.Within(name, dir) })
 		isCertain := i >= len(declared) && !mayBeInLayer(v, e, name)
-		if !known && path.IsAbs(name) && !subpath.Within(name, cmp.Or(e.WorkDir, "/dev")) && !localdata.Shared(name) && (isCertain || changedSince(name, a.StartedAt)) {
+		if known || !path.IsAbs(name) || subpath.Within(name, cmp.Or(e.WorkDir, "/dev")) || localdata.Shared(name) {
+			continue
+		}
+		if isCertain || changedSince(name, a.StartedAt) {
 			paths = append(paths, message.Clip(name, 1000))
 		}
 	}

@@ -19,7 +19,8 @@ func (c *Charts) commitReceived(ctx context.Context, v fsm.View, a *fsm.Attempt,
 	e := v.Experiment(a.Experiment)
 	s, resumes := v.Spec(e), a.Addition != nil && len(a.Addition.Args) > 0
 	isKnown := e.Received != "" && !a.Previous.IsZero()
-	if v.Version() < fsm.Version18 || s.NeedsKit() || s.Interactive || resumes && isKnown {
+	repeatsKnown := resumes && isKnown
+	if v.Version() < fsm.Version18 || s.NeedsKit() || s.Interactive || repeatsKnown {
 		return
 	}
 	got := x.facts.Received()

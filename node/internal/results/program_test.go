@@ -89,7 +89,8 @@ func newProgram(r *rand.Rand) program {
 	if p.Files == "rewrite" && p.Counter == "process" {
 		p.Counter = "global"
 	}
-	p.LogsEpoch = p.Counter == "epoch" || p.Counter != "rows" && p.LogsEpoch || p.Format == "wandb" && p.LogsEpoch
+	canLogEpoch := p.Counter != "rows" || p.Format == "wandb"
+	p.LogsEpoch = p.Counter == "epoch" || (canLogEpoch && p.LogsEpoch)
 	p.PrintsEpoch = p.PrintsEpoch && (p.Format != "printed" || p.Counter != "rows")
 	p.EvaluatesFirst = p.Format == "events" && p.Counter == "global" && chance(2)
 	for e := range p.Epochs { // with ties, and often a peak before the end

@@ -174,7 +174,8 @@ func settled(v fsm.View, b *fsm.Batch, all []api.MetricSeries, at printed.Progre
 		// A score that has not changed yet may be slow to start, and an evaluation may come only
 		// after the training.
 		final := !r.Guessed || r.Skipped == "" && metricname.SplitOf(r.Metric, names).HeldOut()
-		if r.Metric != "" && (completed || final || at.Fraction >= validationShare && !r.Fallback) {
+		hasWaited := at.Fraction >= validationShare && !r.Fallback
+		if r.Metric != "" && (completed || final || hasWaited) {
 			s.Metric, s.Goal = r.Metric, r.Goal
 		}
 	}

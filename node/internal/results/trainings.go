@@ -178,7 +178,8 @@ func formerMetrics(whole []fsm.Metric, summary []string, r *fsm.Results) []fsm.M
 // lacksRecords reports whether the files of an imported run no longer show the trainings that its
 // results list. e may be nil.
 func lacksRecords(e *fsm.Experiment, set *trainings.Set) bool {
-	if e == nil || (e.Origin == "" && e.ImportedAttempt == 0) || e.Results == nil || len(e.Results.Trainings) == 0 {
+	isImported := e != nil && (e.Origin != "" || e.ImportedAttempt != 0)
+	if !isImported || e.Results == nil || len(e.Results.Trainings) == 0 {
 		return false
 	}
 	return len(set.List) != len(e.Results.Trainings) || set.List[0].Name() != e.Results.Trainings[0].Program

@@ -195,10 +195,11 @@ type Exit struct {
 func (f *Facts) JudgeExit(a *fsm.Attempt, x Exit) (rejected, warning message.Message) {
 	t, stepped := f.training(), len(f.of(kindStep, false)) > 0
 	tentative := f.applied(a) || a.Addition != nil && a.Addition.Tentative && !a.Addition.Automatic
+	showsNoWork := !stepped || !x.Saved && !x.Repeated && a.Verdict == ""
 	switch {
 	case x.Failed && tentative && !stepped && !x.Saved:
 		return message.New("resume.rejected_failed"), warning
-	case x.Failed && f.applied(a) && (!stepped || !x.Saved && !x.Repeated && a.Verdict == ""):
+	case x.Failed && f.applied(a) && showsNoWork:
 		return message.New("resume.rejected_failed"), warning
 	case x.Failed || t == nil:
 	case !stepped && f.applied(a) && len(f.of(kindRestored, false)) == 0:

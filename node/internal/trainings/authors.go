@@ -191,7 +191,8 @@ func (x *execution) mixes(authors []*exit) bool {
 	for i, e := range authors {
 		for _, o := range authors[:i] {
 			isParallel := o.overlaps(e)
-			if o.Name == e.Name && ((isParallel && o.Digest != e.Digest) || (!isParallel && startsAgain)) {
+			areSeparate := (isParallel && o.Digest != e.Digest) || (!isParallel && startsAgain)
+			if o.Name == e.Name && areSeparate {
 				return true
 			}
 		}

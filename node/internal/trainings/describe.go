@@ -250,6 +250,7 @@ func (t *Training) problem(hide func(string) string) message.Message {
 func (x *execution) failure(hide func(string) string) message.Message {
 	text := message.Clip(strings.Join(strings.Fields(hide(x.Error)), " "), maxError)
 	hasExited := x.Ended > 0 && !x.Killed
+	lacksFailingCode := x.Code == 0 && (x.Began == 0 || hasExited || x.pass > 0)
 	switch {
 	case x.state == fsm.TrainingFinished:
 		return message.New("training.unaccounted")
@@ -257,7 +258,7 @@ func (x *execution) failure(hide func(string) string) message.Message {
 		return message.New("training.cut_off")
 	case x.state == fsm.TrainingKilled:
 		return message.New("training.killed")
-	case text != "" && x.Code == 0 && (x.Began == 0 || hasExited || x.pass > 0):
+	case text != "" && lacksFailingCode:
 		return message.New("training.traceback", "error", text)
 	case text != "":
 		return message.New("training.failed", "error", text)

@@ -154,7 +154,8 @@ var earlyStop = pattern(`(?i)early[ _-]?stop\w*\b(?:[^ ]| [^c])|stop\w* early`) 
 func (r *Reader) seemsKilled(ctx context.Context, x *execution) bool {
 	isOfScript := x.Began == 0 && r.status.Script
 	isOfChild := x.Began > 0 && x.activity() < printsScores && !x.isMeasured && x.selection.Output.File == x.Stdout
-	if !x.trains || !x.hasValues || x.state != fsm.TrainingFinished || x.ending == endSeen || (!isOfScript && !isOfChild) {
+	mayBeUnseen := isOfScript || isOfChild
+	if !x.trains || !x.hasValues || x.state != fsm.TrainingFinished || x.ending == endSeen || !mayBeUnseen {
 		return false
 	}
 	run := cmp.Or(r.printedBy(ctx, x, false), x.run)

@@ -89,7 +89,8 @@ func (r *Reader) findExecutions(ctx context.Context) (list []*execution, invocat
 		if !p.Inline || p.activity() > silent {
 			x.selection, x.isParallel = l.selectionOf(p, r.whole.Selected().Found), l.isParallel(p)
 			streams, logs, mixed := l.outputsOf(p, x.selection.Files)
-			isSole := len(active) == 1 && active[0] == p && (p.Scores || p.Stepped || !r.status.Script)
+			isOnlyActive := len(active) == 1 && active[0] == p
+			isSole := isOnlyActive && (p.Scores || p.Stepped || !r.status.Script)
 			r.choose(ctx, x, streams, logs, isSole)
 			mayTest := !x.hasValues && p.Scores && !p.Stepped && x.state == fsm.TrainingFinished
 			if mayTest && slices.ContainsFunc(list, func(o *execution) bool { return o.trains }) {
@@ -148,7 +149,8 @@ func (x *execution) digests(o *execution) bool {
 // isUnreadable reports whether an execution has logged values that cannot be read back.
 func (x *execution) isUnreadable() bool {
 	isGone := x.selection.Output.File != x.Stdout || x.Stdout == "" || x.run == nil || !x.run.HasOutput()
-	return !x.hasValues && (x.lostFiles || (x.Scores && (x.isMixed || isGone)))
+	lostScores := x.Scores && (x.isMixed || isGone)
+	return !x.hasValues && (x.lostFiles || lostScores)
 }
 
 // stopTime is the number of seconds between the exit of a stopped program and its attempt's end.

@@ -122,7 +122,8 @@ func (l *processList) besideFailures() (list []*exit) {
 	major, previous := l.majorPrograms(), map[string]*exit{}
 	for _, e := range l.exits {
 		before := previous[e.Name]
-		if before != nil && major[e.Name] && !before.overlaps(e) && (before.hasFailed() || (e.hasFailed() && !e.Running)) {
+		follows := before != nil && major[e.Name] && !before.overlaps(e)
+		if follows && (before.hasFailed() || (e.hasFailed() && !e.Running)) {
 			list = append(list, before)
 		}
 		previous[e.Name] = e

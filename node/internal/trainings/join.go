@@ -85,7 +85,8 @@ func Join(ctx context.Context, attempts []*Attempt) *Set {
 // showsTraining reports whether an execution is a training or an evaluation by itself.
 func (x *execution) showsTraining() bool {
 	isProbe := x.Inline || (x.Expected && !x.Scores)
-	return x.hasValues || (x.trains && !isProbe) || (x.isMixed && x.Scores)
+	hasMixedScores := x.isMixed && x.Scores
+	return x.hasValues || (x.trains && !isProbe) || hasMixedScores
 }
 
 // add adds the executions of an attempt, and returns their trainings. trained holds the executions
@@ -147,5 +148,6 @@ func (x *execution) isUnexpectedFailure(isAll bool) bool {
 	if x.state == fsm.TrainingKilled { // scripts kill their servers and monitors
 		return isAll && isScript && path.Ext(x.Place) == ".py"
 	}
-	return x.state == fsm.TrainingFailed && x.Parent == "" && (!x.Expected || (isAll && isScript))
+	hasFailedAlone := x.state == fsm.TrainingFailed && x.Parent == ""
+	return hasFailedAlone && (!x.Expected || (isAll && isScript))
 }

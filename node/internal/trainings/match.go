@@ -54,7 +54,8 @@ func (s *Set) compare(t *Training, x *execution, a *Attempt) likeness {
 	// An attempt under an earlier release has no records, so only the order is known.
 	lacksRecord := (last.Began == 0) != (x.Began == 0)
 	mayBeSummary := x.Began == 0 && !x.isMeasured && x.firstPass().Advances == 0 && len(s.List) > 1
-	if lacksRecord && isEarlier && (x.hasValues || x.trains) && !mayBeSummary {
+	isTraining := x.hasValues || x.trains
+	if lacksRecord && isEarlier && isTraining && !mayBeSummary {
 		if isOpen && x.firstPosition() > 1 {
 			return resumed
 		}
@@ -62,7 +63,8 @@ func (s *Set) compare(t *Training, x *execution, a *Attempt) likeness {
 	}
 	// A script may also train in several sittings.
 	extends := isRetry && x.trains && x.loads(&last.process) && x.firstPosition() > 1
-	if (!isEarlier && !isOpen && !extends) || isOtherPass || last.Program != x.Program {
+	mayContinue := isEarlier || isOpen || extends
+	if !mayContinue || isOtherPass || last.Program != x.Program {
 		return unrelated
 	}
 	hasSeed := func() bool { return !slices.Contains(differences(last, x), seedRole) }
@@ -80,6 +82,8 @@ func (s *Set) compare(t *Training, x *execution, a *Attempt) likeness {
 	if mayBeHelpers := (x.Began > 0 || !a.Script) && isOpen && !isPass; mayBeHelpers {
 		hasOtherAuthors = false
 	}
+	mayHaveRenamedLog := isOpen || last.log() == "" || x.log() == ""
+	mayHaveResumed := len(s.List) == 1 || x.Loaded
 	switch {
 	case hasOtherAuthors && !goesOn:
 		return unrelated
@@ -93,9 +97,9 @@ func (s *Set) compare(t *Training, x *execution, a *Attempt) likeness {
 		return sameCommandAndConfig
 	case isSame && isEarlier && !earlier.editsConfig(last) && !a.editsConfig(x):
 		return sameCommand
-	case isEarlier && hasSameAuthors && x.Began == 0 && (isOpen || last.log() == "" || x.log() == ""): // its log has another name
+	case isEarlier && hasSameAuthors && x.Began == 0 && mayHaveRenamedLog:
 		return sameCommand
-	case isOpen && isEarlier && !isSame && len(differences(last, x)) == 0 && (len(s.List) == 1 || x.Loaded):
+	case isOpen && isEarlier && !isSame && len(differences(last, x)) == 0 && mayHaveResumed:
 		return resumedDifferently
 	case goesOn && (len(s.List) == 1 || hasSeed()):
 		return resumedDifferently

@@ -129,6 +129,7 @@ func (x *execution) filePieces(ctx context.Context) (all [][]piece) {
 	for _, log := range x.run.Logs() {
 		section := x.selection.Files[log.File]
 		passes := x.certain(log.Passes)
+		isOneEvaluation := len(passes) == 1 && log.Evaluates
 		switch {
 		case log.File == "", section.File == "" && (len(passes) == 0 || passes[0].ID == ""):
 		case len(passes) > 1:
@@ -147,7 +148,7 @@ func (x *execution) filePieces(ctx context.Context) (all [][]piece) {
 				p.heading = string(name.Value)
 			}
 			series[log.Kind] = append(series[log.Kind], p)
-		case len(passes) == 1 && log.Evaluates && (passes[0].Advances > 0 || x.mayEndEarly() || isContinued(log.File)):
+		case isOneEvaluation && (passes[0].Advances > 0 || x.mayEndEarly() || isContinued(log.File)):
 			p := piece{Pass: passes[0], section: section, heading: strings.ReplaceAll(log.File, "/", "\n")}
 			p.Began = cmp.Or(p.Began, x.Files[log.File].At)
 			if i := slices.IndexFunc(x.selection.Found, func(f runs.File) bool { return f.Path == log.File }); i >= 0 {

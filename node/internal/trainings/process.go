@@ -261,7 +261,8 @@ func (l *processList) leaders() (list []*process) {
 func (l *processList) cause(p *process) string {
 	first := p
 	for _, o := range l.all {
-		isRank := o.World > 0 && (o.Parent == p.ID || (o.Parent == p.Parent && o.Rank > 0 && o.overlaps(p)))
+		isSibling := o.Parent == p.Parent && o.Rank > 0 && o.overlaps(p)
+		isRank := o.World > 0 && (o.Parent == p.ID || isSibling)
 		if isRank && o.Error != "" && (first.Error == "" || o.end() < first.end()) {
 			first = o
 		}

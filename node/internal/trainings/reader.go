@@ -240,7 +240,8 @@ func logsOf(all []*execution, logs []string) (_ []string, errors string) {
 			names = append(names, x.log())
 		}
 		isNewest := i == len(all)-1 && x.state != fsm.TrainingFinished
-		mayTrain := x.hasValues || x.Scores || x.state == fsm.TrainingFailed || (!x.Inline && isNewest)
+		mayBeStarting := !x.Inline && isNewest
+		mayTrain := x.hasValues || x.Scores || x.state == fsm.TrainingFailed || mayBeStarting
 		for _, name := range names {
 			if mayTrain && isOwnFile(name) && !slices.Contains(logs, name) {
 				logs = append(logs, name)

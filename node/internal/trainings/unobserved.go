@@ -22,7 +22,8 @@ func (r *Reader) unobserved(ctx context.Context, l *layout) []*execution {
 	}
 	hasValues := slices.ContainsFunc(list, func(x *execution) bool { return x.hasValues })
 	logs := filter(r.whole.Selected().Found, func(f runs.File) bool {
-		isCandidate := (isLog(f.Path) && !hasValues) || (r.ownLogs[f.Path] && (isLog(f.Path) || mayBeLog(f.Path)))
+		isOwnLog := r.ownLogs[f.Path] && (isLog(f.Path) || mayBeLog(f.Path))
+		isCandidate := (isLog(f.Path) && !hasValues) || isOwnLog
 		return isCandidate && !l.claimed[f.Path] && !f.LooksSupplied()
 	})
 	var logged []*execution

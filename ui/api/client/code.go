@@ -66,7 +66,8 @@ func (c *Client) ShipCodeWithProgress(ctx context.Context, s api.CodeSnapshot, o
 		}
 		no, refused := errors.AsType[*api.Error](err)
 		vain++
-		if err != nil && (refused && no.Status < 500 && no.Status != http.StatusBadRequest || vain > 8 || errors.Is(err, errOwnFile)) {
+		isFinal := refused && no.Status < 500 && no.Status != http.StatusBadRequest
+		if err != nil && (isFinal || vain > 8 || errors.Is(err, errOwnFile)) {
 			return done, err
 		}
 		if vain > 8 {

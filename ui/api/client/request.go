@@ -155,7 +155,8 @@ func (c *Client) open(ctx context.Context, q call) (*http.Response, error) {
 			patience /= 3
 		}
 		pause := retryPause(try/len(c.Servers), (try+1)%len(c.Servers) == 0)
-		if unsure && q.once || ctx.Err() != nil || time.Since(began)+pause > patience || backoff.Sleep(ctx, pause) != nil {
+		mustNotRepeat := unsure && q.once
+		if mustNotRepeat || ctx.Err() != nil || time.Since(began)+pause > patience || backoff.Sleep(ctx, pause) != nil {
 			if refusal != nil {
 				c.tellStale(refusal.Stale)
 			}

@@ -117,7 +117,9 @@ func providerOf(q api.IdentityProvider) (fsm.IdentityProvider, error) {
 		Issuer: withScheme(q.Issuer), ClientID: strings.TrimSpace(q.ClientID), Title: q.Title, Claim: strings.TrimSpace(q.Claim),
 		Address: withScheme(q.Address), TrustEmail: q.TrustEmail, Authorities: q.Authorities,
 	}
-	if u, err := url.Parse(p.Address); p.Address != "" && (err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || strings.Trim(u.RequestURI(), "/") != "") {
+	u, err := url.Parse(p.Address)
+	isWeb := err == nil && (u.Scheme == "https" || u.Scheme == "http")
+	if p.Address != "" && (!isWeb || u.Host == "" || strings.Trim(u.RequestURI(), "/") != "") {
 		return p, api.NewError(http.StatusUnprocessableEntity, message.New("api.address_invalid"))
 	}
 	for _, a := range q.Admit {

@@ -70,7 +70,8 @@ func (o *observer) damage(l *look, f file, killed bool) runs.Cause {
 	was, _ := o.quiet.Entry(f.Path)
 	// A job may empty a small file on purpose, but hardly a checkpoint.
 	rewriting := killed && was.Content.Size > 0 && l.at.Sub(f.written) < plan.BurstGap
-	emptied := f.size() == 0 && (rewriting || (f.Checkpoint || was.Content.Size >= plan.LargeFile) && l.at.Sub(f.written) < staysOpen)
+	mayBeSave := f.Checkpoint || was.Content.Size >= plan.LargeFile
+	emptied := f.size() == 0 && (rewriting || mayBeSave && l.at.Sub(f.written) < staysOpen)
 	switch {
 	case f.open() && !f.whole && (killed || f.size() < was.Content.Size):
 		return runs.CauseOpen
@@ -139,7 +140,8 @@ func (o *observer) unfinished(l *look, quiet time.Duration) string {
 		}
 		t := o.traits(next.Path)
 		note := last.heavy() && !t.Checkpoint && next.Content.Size < plan.LargeFile
-		if !t.Stream && !t.Media && !t.Occasional && (!note || max(delay, age) < settle) && !o.followed(l, last, next, delay) {
+		isRegular := !t.Stream && !t.Media && !t.Occasional
+		if isRegular && (!note || max(delay, age) < settle) && !o.followed(l, last, next, delay) {
 			return last.Path
 		}
 	}
@@ -222,7 +224,8 @@ func (o *observer) followed(l *look, last file, e store.Entry, delay time.Durati
 			break
 		}
 		_, overwritten := o.quiet.Entry(f.Path)
-		if f.Path == e.Path || !overwritten && series(f.Path) == want && (!shard || role(f.Path) == role(e.Path)) {
+		isInSeries := !overwritten && series(f.Path) == want
+		if f.Path == e.Path || isInSeries && (!shard || role(f.Path) == role(e.Path)) {
 			return true
 		}
 	}

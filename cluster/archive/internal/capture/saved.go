@@ -41,7 +41,8 @@ func (a *Archiver) lastSave(s *snapshot.Snapshot) (at time.Time) {
 		}
 		t := a.Catalog.Classifier.Traits(e.Path)
 		isStream := t.Stream || slices.Contains(s.Streams, e.Path)
-		if !t.Media && !isStream && (t.Checkpoint || !t.Text && e.Content.Size >= plan.LargeFile) {
+		mayBeCheckpoint := t.Checkpoint || !t.Text && e.Content.Size >= plan.LargeFile
+		if !t.Media && !isStream && mayBeCheckpoint {
 			at = e.Modified
 		}
 	}

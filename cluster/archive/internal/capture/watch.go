@@ -212,7 +212,8 @@ func (w *watcher) isQuiet(l *look) bool {
 	for _, f := range l.saves {
 		_, overwritten := w.quiet.Entry(f.Path)
 		vital := overwritten && f.heavy() || f.Checkpoint && waited < newFilesWait
-		if (vital || !overdue && waited < newFilesWait) && (f.open() || w.damage(l, f, true) != "") {
+		mayWait := vital || !overdue && waited < newFilesWait
+		if mayWait && (f.open() || w.damage(l, f, true) != "") {
 			return false
 		}
 	}
@@ -229,7 +230,10 @@ func (w *watcher) report(l *look, quiet bool) {
 	}
 	describe := func(files iter.Seq[file]) (list []runs.File) {
 		for f := range files {
-			if !f.Stream && !f.Media && (!quiet || !f.truncated && !f.open()) {
+			if f.Stream || f.Media {
+				continue
+			}
+			if !quiet || (!f.truncated && !f.open()) {
 				list = append(list, runs.File{Path: f.Path, Size: f.size(), Modified: f.Modified()})
 			}
 		}

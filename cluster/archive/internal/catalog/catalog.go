@@ -214,7 +214,9 @@ func (c *Catalog) Put(s *snapshot.Snapshot) error {
 	after := maps.Clone(before)
 	after[slot] = s
 	for other, old := range before {
-		if other != slot && (other == slot+partial && old.Rev <= s.Rev || whole && s.Ended && s.Verdict != nil) {
+		isOlderPart := other == slot+partial && old.Rev <= s.Rev
+		replacesAll := whole && s.Ended && s.Verdict != nil
+		if other != slot && (isOlderPart || replacesAll) {
 			err = errors.Join(err, os.Remove(filepath.Join(c.runDir(s.Run), other)))
 			delete(after, other)
 		}
@@ -223,7 +225,8 @@ func (c *Catalog) Put(s *snapshot.Snapshot) error {
 	if s.Ended {
 		err = errors.Join(err, c.DropTails(s.Run, func(t *Tail) bool {
 			e, listed := s.Entry(t.Path)
-			return !e.Dropped && (listed || s.Checked()) && (!s.Adopted() || e.Content.Size >= t.Size())
+			mayLackEnd := s.Adopted() && e.Content.Size < t.Size()
+			return !e.Dropped && (listed || s.Checked()) && !mayLackEnd
 		}))
 	}
 	return err

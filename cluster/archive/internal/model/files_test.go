@@ -100,7 +100,9 @@ func (l *lab) checkFiles(a *attempt) {
 	errs := map[string]error{}
 	for name, f := range results.regular() {
 		data, err := l.read(from, a, name)
-		if (err != nil || !bytes.Equal(data, f.data)) && (l.due(a, name) || l.allUp() && errors.Is(err, peer.ErrAbsent)) && l.awaitRedial() {
+		failed := err != nil || !bytes.Equal(data, f.data)
+		isExpected := func() bool { return l.due(a, name) || (l.allUp() && errors.Is(err, peer.ErrAbsent)) }
+		if failed && isExpected() && l.awaitRedial() {
 			data, err = l.read(from, a, name)
 		}
 		if err == nil && isLog(name) && !l.due(a, name) && a.wrote(name, data) {
@@ -222,7 +224,8 @@ func (l *lab) checkPublished(a *attempt) {
 	isFinal := !a.active() && a.published == a.last().tree[published]
 	_, damaged := a.rotten[published]
 	isIntact := len(a.excused) == 0 && !a.manifestExcused
-	due := (l.home(a) != nil && !damaged) || (isFinal && l.allUp() && isIntact)
+	isAtHome := l.home(a) != nil && !damaged
+	due := isAtHome || (isFinal && l.allUp() && isIntact)
 	into := l.scratch()
 	err := l.reader().archive.Fetch(l.t.Context(), a.checkpoint, into)
 	switch {

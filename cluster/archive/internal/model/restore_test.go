@@ -60,7 +60,8 @@ func (l *lab) judgeState(a *attempt, got tree, r report, due bool) string {
 		}
 	}
 	at, final := a.stateOf(got), len(a.states)-1
-	hasQuiet := a.quiet >= 0 && (l.home(a) != nil && !a.degraded || due && !l.strained)
+	isAtHome := l.home(a) != nil && !a.degraded
+	hasQuiet := a.quiet >= 0 && (isAtHome || due && !l.strained)
 	mustBeFinal := due && !a.last().torn && !a.ambiguous
 	switch {
 	case mustBeFinal && at != final:

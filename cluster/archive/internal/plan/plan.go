@@ -277,7 +277,8 @@ func (p *planner) drop(it *item, targets []*Machine) Drop {
 	sacrifice := evicting && it.tier < p.Evict.Below
 	removable := hold & (Packed | Spare)
 	// The store protects content from the job that has it or will inherit it.
-	if it.live && (!sacrifice || it.tier == Essential) || it.needed && !evicting {
+	protectsLive := it.live && (!sacrifice || it.tier == Essential)
+	if protectsLive || it.needed && !evicting {
 		removable &^= Packed
 	}
 	others := p.verifiers(it, p.Machines)

@@ -269,7 +269,8 @@ func (c *choice) write(ctx context.Context, s *snapshot.Snapshot, partial bool) 
 	if c.final.Checked() {
 		res.HeldBack = c.heldBack(s)
 	}
-	whole := s.Label() == snapshot.Quiet || s.Verdict != nil && !s.Verdict.NoPoint || s.Ended && len(res.HeldBack) == 0
+	wasJudgedWhole := s.Verdict != nil && !s.Verdict.NoPoint
+	whole := s.Label() == snapshot.Quiet || wasJudgedWhole || s.Ended && len(res.HeldBack) == 0
 	if s.Verdict != nil && len(res.HeldBack) > 0 { // an older binary did not record why
 		res.Evidence = runs.Evidence{Cause: runs.CauseBurst, Path: res.HeldBack[0]}
 	}

@@ -126,7 +126,8 @@ func (es *environments) glob(dir string, patterns ...string) (found []string) {
 func (es *environments) owns(name string) bool {
 	return es != nil && slices.ContainsFunc(es.found, func(e *environment) bool {
 		rest, ok := e.below(name)
-		return ok && (e.installed[hashPath(name)] || e.base && rest == "pkgs" || unrecorded().MatchString(rest))
+		isPackageCache := e.base && rest == "pkgs"
+		return ok && (e.installed[hashPath(name)] || isPackageCache || unrecorded().MatchString(rest))
 	}) && !es.inputs.Files[name].Supplied()
 }
 

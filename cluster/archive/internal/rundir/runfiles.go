@@ -140,7 +140,8 @@ func (rf *Files) eachFile(ctx context.Context, run runs.Ref, visit func(name str
 // isRecord reports whether the named file in an attempt's record directory is archived with the
 // attempt's own files.
 func isRecord(name string) bool {
-	return name == path.Base(runs.Output) || isUnlisted(name) || strings.HasPrefix(name, "checkpoint-") && strings.HasSuffix(name, ".json") || strings.HasPrefix(name, KeptMark)
+	isManifest := strings.HasPrefix(name, "checkpoint-") && strings.HasSuffix(name, ".json")
+	return name == path.Base(runs.Output) || isUnlisted(name) || isManifest || strings.HasPrefix(name, KeptMark)
 }
 
 // isUnlisted reports whether a record is neither shown to users nor counted in a run's size.

@@ -63,8 +63,12 @@ func Decode(data []byte) (*Snapshot, error) {
 
 // CheckRun refuses a run whose names cannot be a directory's.
 func CheckRun(r runs.Ref) error {
-	plain := func(c rune) bool { return (c < 'a' || c > 'z') && (c < '0' || c > '9') && c != '-' }
-	if r.Token.IsZero() || r.Node == "" || len(r.Node) > 64 || strings.ContainsFunc(r.Node, plain) || r.Attempt < 0 {
+	isInvalid := func(c rune) bool {
+		isLetter := 'a' <= c && c <= 'z'
+		isDigit := '0' <= c && c <= '9'
+		return !isLetter && !isDigit && c != '-'
+	}
+	if r.Token.IsZero() || r.Node == "" || len(r.Node) > 64 || strings.ContainsFunc(r.Node, isInvalid) || r.Attempt < 0 {
 		return fmt.Errorf("%w: not a valid run", fs.ErrInvalid)
 	}
 	return nil

@@ -206,7 +206,8 @@ func Merge(older, newer *Snapshot) *Snapshot {
 	var retained []store.Entry
 	for _, was := range older.Entries {
 		now, listed := newer.Entry(was.Path)
-		if !listed && !newer.obstructs(was.Path) || listed && now.Content != was.Content && !now.Modified.After(was.Modified) {
+		isDamaged := listed && now.Content != was.Content && !now.Modified.After(was.Modified)
+		if !listed && !newer.obstructs(was.Path) || isDamaged {
 			retained = append(retained, was)
 		}
 	}

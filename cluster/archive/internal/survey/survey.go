@@ -220,7 +220,8 @@ func (sv *Surveyor) Copies(ctx context.Context, run runs.Ref) (int, error) {
 		return 0, err
 	}
 	s, owner := snapshot.Best(v.Snapshots, run, snapshot.Final, snapshot.Quiet, snapshot.Loose), v.Owner(run)
-	if s.Rev == 0 && v.Machine(run.Node) != nil || owner != nil && !s.Ended && sv.Topo.Over(run) {
+	awaitsFinal := owner != nil && !s.Ended && sv.Topo.Over(run)
+	if s.Rev == 0 && v.Machine(run.Node) != nil || awaitsFinal {
 		return 1, nil // its files are not listed yet
 	}
 	// A copy of a job that ended during a save includes the snapshot to resume from.
@@ -233,7 +234,8 @@ func (sv *Surveyor) Copies(ctx context.Context, run runs.Ref) (int, error) {
 				knows[id.Label] = true
 			}
 		}
-		if m == owner || !s.Ended && len(knows) > 0 || knows[snapshot.Final] && (!resumes || knows[snapshot.Quiet] || m.Old) {
+		hasFinal := knows[snapshot.Final] && (!resumes || knows[snapshot.Quiet] || m.Old)
+		if m == owner || !s.Ended && len(knows) > 0 || hasFinal {
 			copies++
 		}
 	}

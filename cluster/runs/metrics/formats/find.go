@@ -118,7 +118,8 @@ func Holds(name string) bool {
 	if above, below, is := strings.Cut("/"+name, "/"+CheckpointDir+"/"); is {
 		// A program may use it as its output directory. Tables inside a checkpoint are not curves.
 		base := path.Base(below)
-		return (base == below || base == TrainerState || base == "metrics.csv" || IsEvents(base) || IsWandb(below)) && Holds(path.Join(".", above, below))
+		isLog := base == TrainerState || base == "metrics.csv" || IsEvents(base) || IsWandb(below)
+		return (base == below || isLog) && Holds(path.Join(".", above, below))
 	}
 	return NewReader(name) != nil && !slices.ContainsFunc(strings.Split(path.Dir(name), "/"), func(dir string) bool { return dir != "." && Skipped(dir) })
 }

@@ -40,7 +40,8 @@ func (r *jsonReader) read(line []byte, sink Sink) {
 		return
 	}
 	var object map[string]any
-	if trimmed[0] == '{' && (!r.open || line[0] == '{' && r.document[0] == '{') && parse(trimmed, &object) {
+	mayBeRecord := trimmed[0] == '{' && (!r.open || line[0] == '{' && r.document[0] == '{')
+	if mayBeRecord && parse(trimmed, &object) {
 		r.document, r.open = nil, false // a damaged line before it was no document
 		r.whole(object, sink)
 		return
@@ -130,7 +131,9 @@ func (n *Normalizer) scalar(l *Label, v any) {
 		n.text(l, strconv.AppendBool(nil, v), false)
 	case string:
 		// A quoted integer is usually an ID, unless it is a counter, a time or a result.
-		if _, err := strconv.Atoi(v); v != "" && (err != nil || l.rank > 0 || l.wall || l.result || n.Keys.Known[n.Key(n.Split, l.name)]) {
+		_, err := strconv.Atoi(v)
+		isCounterOrResult := l.rank > 0 || l.wall || l.result
+		if v != "" && (err != nil || isCounterOrResult || n.Keys.Known[n.Key(n.Split, l.name)]) {
 			n.text(l, []byte(v), false)
 		}
 	case nil:

@@ -158,7 +158,9 @@ func (n *Normalizer) text(l *Label, cell []byte, comma bool) bool {
 // counter returns the value that counts the current record, or nil.
 func (n *Normalizer) counter() (best *Datum) {
 	for i := range n.Data {
-		if d := &n.Data[i]; d.rank > 0 && !d.blank && !d.null && (best == nil || d.rank < best.rank) {
+		d := &n.Data[i]
+		counts := d.rank > 0 && !d.blank && !d.null
+		if counts && (best == nil || d.rank < best.rank) {
 			best = d
 		}
 	}
@@ -281,7 +283,8 @@ func (n *Normalizer) Emit(sink Sink) {
 // Rows of "test" is test/eval_loss.
 func (n *Normalizer) Key(split, name string) string {
 	own := SplitIn(name)
-	if split != "" && own != "" && !strings.HasPrefix(split, own[:3]) && (!n.Printed || own == "eval" && strings.HasPrefix(split, "test")) {
+	namesOtherSplit := split != "" && own != "" && !strings.HasPrefix(split, own[:3])
+	if namesOtherSplit && (!n.Printed || own == "eval" && strings.HasPrefix(split, "test")) {
 		return split + "/" + name
 	}
 	return Qualified(split, "/", name)
@@ -306,7 +309,9 @@ func (c *StepCount) Train(step, epoch float64) float64 {
 	case epoch < c.epoch: // resumed from an earlier epoch
 		c.offset, c.first = c.offsets[epoch], step
 	case epoch > c.epoch:
-		if epoch == math.Trunc(epoch) && c.epoch == math.Trunc(c.epoch) && (step < c.last || step == c.first && step > 0) {
+		areWholeEpochs := epoch == math.Trunc(epoch) && c.epoch == math.Trunc(c.epoch)
+		stepsRestart := step < c.last || step == c.first && step > 0
+		if areWholeEpochs && stepsRestart {
 			c.offset += c.last
 			if step == 0 {
 				c.offset += c.interval
@@ -326,7 +331,8 @@ func (c *StepCount) Train(step, epoch float64) float64 {
 // batches, so the record belongs at the latest training step. If sized is set, the step may be the
 // size of the validation set, as in OpenMMLab's logs, and so may also be too high.
 func (c *StepCount) evaluate(step, epoch float64, sized bool) float64 {
-	if epoch == c.epoch && c.offsets != nil && (step < c.last || sized && step > c.last+c.interval) {
+	countsBatches := step < c.last || sized && step > c.last+c.interval
+	if epoch == c.epoch && c.offsets != nil && countsBatches {
 		step = c.last
 	}
 	return c.offsets[epoch] + step

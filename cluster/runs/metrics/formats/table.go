@@ -97,13 +97,15 @@ func (r *tableReader) row(sink Sink) {
 			continue
 		}
 		valid = valid && i != r.step
-		if c[0] >= '0' && c[0] <= '9' && !r.notedText && (l.result || l.heldOut) {
+		startsWithDigit := c[0] >= '0' && c[0] <= '9'
+		if startsWithDigit && !r.notedText && (l.result || l.heldOut) {
 			r.notedText = true
 			r.notes.add(r.text.n, message.New("metrics.no_number", "file", r.notes.file, "line", r.text.n, "column", clipped(l.name), "text", clipped(string(Legible(c)))))
 		}
 	}
 	by := n.counter()
-	if r.step >= 0 && (!valid || by == nil && (!n.counted || !n.evaluates())) {
+	lacksPosition := by == nil && (!n.counted || !n.evaluates())
+	if r.step >= 0 && (!valid || lacksPosition) {
 		n.discard()
 		r.noStep()
 		return

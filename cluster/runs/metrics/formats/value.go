@@ -63,8 +63,9 @@ func wordNumber(text []byte) (float64, bool) {
 
 // unwrapped extracts the number from tensor(0.9, device='cuda:0'), np.float64(0.9) and [0.9].
 func unwrapped(text []byte) []byte {
-	if open := bytes.IndexByte(text, '('); open > 0 && text[len(text)-1] == ')' && !bytes.ContainsAny(text[:open], "0123456789 ") ||
-		open > 0 && bytes.HasPrefix(text, []byte("np.float")) && text[len(text)-1] == ')' {
+	open := bytes.IndexByte(text, '(')
+	isCall := open > 0 && text[len(text)-1] == ')'
+	if isCall && (!bytes.ContainsAny(text[:open], "0123456789 ") || bytes.HasPrefix(text, []byte("np.float"))) {
 		text = text[open+1 : len(text)-1]
 		if end := bytes.IndexByte(text, ']'); end >= 0 {
 			text = text[:end+1]

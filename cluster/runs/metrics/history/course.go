@@ -124,7 +124,8 @@ func (p Past) End() float64 { return p.Last.End() + p.offset(p.Last) }
 func (p Past) Skipped(c Course) (offset float64, ok bool) {
 	offset, end := p.offset(c), p.End()
 	perEpoch := p.First.repeats || p.Last.repeats || c.repeats || p.First.End() >= p.First.total
-	if !p.First.seen || !p.Last.seen || !c.seen || c.bar && (perEpoch || c.total > p.First.total) {
+	isOtherBar := c.bar && (perEpoch || c.total > p.First.total)
+	if !p.First.seen || !p.Last.seen || !c.seen || isOtherBar {
 		return 0, false
 	}
 	if offset > end+end/10+1 {

@@ -200,7 +200,8 @@ func joinLog(log []*joint, saved extent) {
 		lacksLoss := !j.Result && loss.Before.Len > 0 && loss.After.Len == 0
 		// A shifted lead counts from 0 in each process.
 		isFirstBatch := j == log[0] && j.Result && j.Before.Len > 2 && j.After.Len == 1 && j.Shift > 0 && !stepsGoOn
-		if (goesOn || lacksLoss || j.precedesTraining(log)) && !isFirstBatch && j.isRepeatedOnce(saved, log[0]) {
+		mayRepeat := goesOn || lacksLoss || j.precedesTraining(log)
+		if mayRepeat && !isFirstBatch && j.isRepeatedOnce(saved, log[0]) {
 			j.Skip, j.restarts = 1, false
 			j.Keep, j.done = saved.count(j.Pair), true
 		}
@@ -375,7 +376,8 @@ func (j *joint) stride(kept Curve) float64 {
 func firstStride(log []*joint) float64 {
 	stride := 1.0
 	for _, j := range log {
-		if j.Result && (j.restarts || !j.hasNew()) && j.Before.Len == 1 && log[0].Before.Len == 1 {
+		hasOneValue := j.Before.Len == 1 && log[0].Before.Len == 1
+		if j.Result && (j.restarts || !j.hasNew()) && hasOneValue {
 			stride = max(stride, j.Before.last().Step)
 		}
 		if isNew := j.Before.Len == 0 && j.After.Len == 1; isNew && j.Result && j.RowsAfter == "" {

@@ -143,7 +143,8 @@ func (p *Pair) begins() bool {
 	first := p.After.At(0)
 	isPlaced := p.RowsAfter == "" || p.RowsBefore != ""
 	isAtBeginning := first.Step == p.Before.At(0).Step || (p.Role == TrainingLoss && p.RowsAfter != "")
-	return isPlaced && !p.trained && (p.After.last().Step > first.Step || (p.Result && isAtBeginning))
+	showsStart := p.After.last().Step > first.Step || (p.Result && isAtBeginning)
+	return isPlaced && !p.trained && showsStart
 }
 
 // replays reports whether the attempt has gone through the history much faster than training did.

@@ -61,7 +61,8 @@ func (r *printedReader) continuesHistory(l *printedLine) bool {
 	return l.has(func(v printedValue) bool {
 		key := r.norm.Key(l.tag, v.name)
 		isKnown := earlier.hasSeries(key) || earlier.hasSeries(summaryPrefix+key)
-		return v.result && v.decimal && (isKnown || (earlier.LacksScores && !v.special))
+		mayBeFirstScore := earlier.LacksScores && !v.special
+		return v.result && v.decimal && (isKnown || mayBeFirstScore)
 	})
 }
 

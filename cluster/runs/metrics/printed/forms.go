@@ -61,7 +61,8 @@ var (
 // isRemark guesses whether a line at the start of a program only refers to an epoch.
 func (m mention) isRemark(line []byte) bool {
 	isLate := m.counter > 1 // for the beginning of a training
-	return m.isEpoch && m.isBare && (refersToEpoch().Match(line) || (isLate && epochInSentence().Match(line)))
+	isBareEpoch := m.isEpoch && m.isBare
+	return isBareEpoch && (refersToEpoch().Match(line) || (isLate && epochInSentence().Match(line)))
 }
 
 // literal identifies a form together with its first number.

@@ -137,7 +137,9 @@ func (p *position) follow(text []byte, l *printedLine, section string) (at float
 		} else if c.all != p.batches { // an evaluation, such as model.evaluate
 			return p.end, false
 		}
-		if c.all == 0 || math.IsNaN(p.epoch) || is && c == (counted{done: p.epoch, all: p.epochs}) || !is && formats.HeldOut(l.tag+section) {
+		repeatsEpoch := is && c == (counted{done: p.epoch, all: p.epochs})
+		evaluates := !is && formats.HeldOut(l.tag+section)
+		if c.all == 0 || math.IsNaN(p.epoch) || repeatsEpoch || evaluates {
 			return p.end, is
 		}
 	}

@@ -140,7 +140,11 @@ func (r *printedReader) line(text []byte, sink formats.Sink) {
 		return
 	}
 	r.indented = r.indented && (text[0] == ' ' || text[0] == '\t')
-	if r.tabulated(text, sink) || !r.placed && !r.begun && !mayBegin(text) || bytes.Contains(text, []byte("Namespace(")) {
+	if r.tabulated(text, sink) {
+		return
+	}
+	precedesTraining := !r.placed && !r.begun && !mayBegin(text)
+	if precedesTraining || bytes.Contains(text, []byte("Namespace(")) {
 		return
 	}
 	l := scanLine(text, r.words)
@@ -225,7 +229,8 @@ func (r *printedReader) followSection(text []byte, l *printedLine) {
 	}
 	r.section = ""
 	// Before the first position, "test:" is a key of a config, but "Evaluating" is a heading.
-	if len(l.values) == 0 && (r.isUnderWay() || r.announced || formats.HeldOut(l.tag) && bytes.HasSuffix(bytes.TrimRight(text[:l.tagEnd], "."), []byte("ting"))) {
+	isActivity := len(l.values) == 0 && formats.HeldOut(l.tag) && bytes.HasSuffix(bytes.TrimRight(text[:l.tagEnd], "."), []byte("ting"))
+	if len(l.values) == 0 && (r.isUnderWay() || r.announced || isActivity) {
 		r.section, r.begun = l.tag, true
 	}
 }
@@ -308,7 +313,8 @@ func (r *printedReader) record(l *printedLine, at float64, own bool, sink format
 		r.evaluation.enter(l, [3]float64{at, r.step, r.epoch}, r.isUnderWay())
 	}
 	for _, v := range l.values {
-		if v.label != "" && (own && !v.weak || !own && !bytes.Contains(r.ownLine, []byte(v.label))) {
+		isOnOtherLine := !own && v.label != "" && !bytes.Contains(r.ownLine, []byte(v.label))
+		if v.label != "" && (own && !v.weak || isOnOtherLine) {
 			v.name = v.label + "/" + v.name
 		}
 		v.name = r.evaluation.qualify(l, v)

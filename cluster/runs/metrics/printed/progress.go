@@ -119,7 +119,8 @@ func (t *Tracker) named(s sign, epochs int) {
 		t.zero, t.one = s.epoch == 0 || s.certain, s.epoch == 1 && !t.holes
 	}
 	epoch := s.epoch
-	if t.zero || s.fromZero && !t.one && (epochs == 0 || s.epoch < epochs) {
+	mayCountFromZero := s.fromZero && !t.one && (epochs == 0 || s.epoch < epochs)
+	if t.zero || mayCountFromZero {
 		epoch++
 	}
 	all := s.epochs

@@ -74,7 +74,8 @@ func TestProgress(t *testing.T) {
 		var tracker Tracker
 		tracker.Read([]byte(c.tail), true, c.epochs)
 		got, ok := tracker.Now()
-		if ok == c.none || ok && (got.Epoch != c.want.Epoch || got.Epochs != c.want.Epochs || math.Abs(got.Fraction-c.want.Fraction) > 1e-9) {
+		differs := got.Epoch != c.want.Epoch || got.Epochs != c.want.Epochs || math.Abs(got.Fraction-c.want.Fraction) > 1e-9
+		if ok == c.none || ok && differs {
 			t.Errorf("%q of %d: %+v, %t; want %+v", c.tail[:min(len(c.tail), 100)], c.epochs, got, ok, c.want)
 		}
 	}
@@ -153,7 +154,9 @@ func FuzzProgress(f *testing.F) {
 			tr.Read(text[:n], false, epochs)
 			text = text[n:]
 			p, ok := tr.Now()
-			if ok && (p.Fraction < 0 || p.Fraction > 1 || p.Epoch < 0 || p.Epochs < 0 || p.Epochs > 0 && (p.Epoch > p.Epochs || p.Fraction < before)) {
+			isOutOfRange := p.Fraction < 0 || p.Fraction > 1 || p.Epoch < 0 || p.Epochs < 0
+			isInconsistent := p.Epochs > 0 && (p.Epoch > p.Epochs || p.Fraction < before)
+			if ok && (isOutOfRange || isInconsistent) {
 				t.Fatalf("%+v after %v", p, before)
 			}
 			if before = 0; ok && p.Epochs > 0 {

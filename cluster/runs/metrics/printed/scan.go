@@ -199,7 +199,8 @@ func (s *lineScanner) value(w *word, rest []byte) int {
 		return 0
 	}
 	remark, separator, number, after := m[1], m[2], m[3], rest[len(m[0]):]
-	if bytes.HasPrefix(after, []byte("%|")) || len(after) > 0 && (bytes.ContainsAny(after[:1], ":/_") || after[0] < unicode.MaxASCII && unicode.IsLetter(rune(after[0]))) {
+	startsWord := len(after) > 0 && after[0] < unicode.MaxASCII && unicode.IsLetter(rune(after[0]))
+	if bytes.HasPrefix(after, []byte("%|")) || startsWord || (len(after) > 0 && bytes.ContainsAny(after[:1], ":/_")) {
 		return 0 // a progress bar, 10:00:00, 3/10, 5s
 	}
 	if m[4] != nil {
@@ -207,10 +208,11 @@ func (s *lineScanner) value(w *word, rest []byte) int {
 	}
 	v := printedValue{decimal: m[4] != nil || bytes.ContainsAny(bytes.TrimRight(number, "."), ".eEnN") || bytes.HasPrefix(bytes.TrimSpace(after), []byte("%"))}
 	before := s.phrase
+	namesSplit := s.subject != nil && s.related && !w.result && separator != nil && s.split+formats.SplitIn(w.text) != ""
 	switch spoken := w.role == roleVerb || w.lower == "of"; {
 	case remark != nil && (separator == nil || w.role == roleCounter):
 		return 0
-	case s.subject != nil && v.decimal && (spoken || s.related && !w.result && separator != nil && s.split+formats.SplitIn(w.text) != ""):
+	case s.subject != nil && v.decimal && (spoken || namesSplit):
 		if split := formats.SplitIn(w.text); split != "" {
 			s.word(s.words.word([]byte(split)), 0, len(s.text)-len(rest))
 		}
@@ -218,7 +220,8 @@ func (s *lineScanner) value(w *word, rest []byte) int {
 	case separator == nil && !w.result && !strings.HasSuffix(w.lower, "lr"), w.split != "" && !v.decimal:
 		return 0
 	}
-	if s.repeatsBest(w) || s.allBest || s.ofClass && !w.loss || listed().Match(after) || w.role == roleCounter || w.role == roleSetting {
+	isClassScore := s.ofClass && !w.loss
+	if s.repeatsBest(w) || s.allBest || isClassScore || listed().Match(after) || w.role == roleCounter || w.role == roleSetting {
 		return len(m[0])
 	}
 	v.value, _ = formats.ParseValue(bytes.ReplaceAll(number, []byte(","), nil), false)
@@ -263,7 +266,8 @@ func mayAssign(rest []byte) bool {
 // repeatsBest reports whether the value named by w is the best so far instead of a measurement. If
 // it is the first value of its line, so are the others.
 func (s *lineScanner) repeatsBest(w *word) bool {
-	is := s.best || w.role == roleBest || s.previous != nil && s.previous.lower == "max" && w.result
+	followsMax := s.previous != nil && s.previous.lower == "max"
+	is := s.best || w.role == roleBest || followsMax && w.result
 	if is && w.role != roleCounter {
 		s.allBest = s.allBest || s.best && len(s.values) == 0
 		s.best, s.pastBest = false, true
@@ -280,7 +284,9 @@ func (s *lineScanner) name(v *printedValue, w *word, before []*word, remark stri
 	for first > 0 && len(before)-first < mostQualifiers && before[first-1].qualifies() {
 		first--
 	}
-	if !w.result && (first == len(before) || !before[len(before)-1].result) || w.loss && first < len(before) && before[len(before)-1].summarizes() {
+	lacksResult := !w.result && (first == len(before) || !before[len(before)-1].result)
+	isTotalLoss := w.loss && first < len(before) && before[len(before)-1].summarizes()
+	if lacksResult || isTotalLoss {
 		first = len(before)
 	}
 	for _, q := range slices.Backward(before[first:]) {

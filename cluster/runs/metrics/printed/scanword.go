@@ -91,7 +91,8 @@ func newWord(text string) *word {
 // qualifies reports whether a word can be part of a name of several words.
 func (w *word) qualifies() bool {
 	const longest = 24
-	return w.summarizes() || (w.role == roleName || w.role == roleItem) && w.split == "" && len(w.text) <= longest && !strings.ContainsAny(w.text, "./")
+	isPlain := w.split == "" && len(w.text) <= longest && !strings.ContainsAny(w.text, "./")
+	return w.summarizes() || (w.role == roleName || w.role == roleItem) && isPlain
 }
 
 // summarizes reports whether a word denotes the mean over all classes, images or batches.

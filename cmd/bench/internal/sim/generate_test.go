@@ -26,7 +26,8 @@ func TestRealArrivalsHaveTheLoad(t *testing.T) {
 	var work time.Duration
 	for i, j := range trace {
 		work += j.Run * time.Duration(j.GPUs)
-		if j.GPUs > lab.GPUs || j.Run > w.Longest || i > 0 && j.Submit == trace[i-1].Submit && j.User != trace[i-1].User {
+		mixesUsers := i > 0 && j.Submit == trace[i-1].Submit && j.User != trace[i-1].User
+		if j.GPUs > lab.GPUs || j.Run > w.Longest || mixesUsers {
 			t.Fatalf("job %d: %+v", i, j)
 		}
 	}

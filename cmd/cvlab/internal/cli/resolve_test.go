@@ -65,8 +65,9 @@ func (h *history) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	default:
 		part := strings.Trim(strings.TrimPrefix(q.Get("text"), "name:"), `"`)
 		found := slices.DeleteFunc(slices.Clone(h.all), func(e api.Experiment) bool {
-			return !strings.Contains(e.Name, part) || q.Has("name") && e.Name != q.Get("name") ||
-				q.Has("sweep") && (e.Sweep == nil || term.ID(*e.Sweep) != q.Get("sweep"))
+			hasOtherName := q.Has("name") && e.Name != q.Get("name")
+			hasOtherSweep := q.Has("sweep") && (e.Sweep == nil || term.ID(*e.Sweep) != q.Get("sweep"))
+			return !strings.Contains(e.Name, part) || hasOtherName || hasOtherSweep
 		})
 		page := api.Queue{Experiments: found, Counts: map[fsm.Status]int{fsm.Completed: len(found)}}
 		if limit, err := strconv.Atoi(q.Get("limit")); err == nil && len(found) > limit {

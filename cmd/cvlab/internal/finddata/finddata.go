@@ -272,7 +272,8 @@ func (f *finder) unprovided(d directory) []string {
 		return nil
 	}
 	whole := slices.Contains(d.below, "")
-	if other != nil || partly || d.byEntry && !whole || dataset == nil && f.leadsToDataset(d.local) {
+	hasOnlyEntries := partly || d.byEntry && !whole
+	if other != nil || hasOnlyEntries || dataset == nil && f.leadsToDataset(d.local) {
 		return f.unprovidedEntries(d, whole)
 	}
 	if localdata.Holds(d.local) {
@@ -390,8 +391,10 @@ func isGeneral(local, home string) bool {
 	if slices.Contains([]string{"/dev/shm", "/var/tmp", "/opt", "/var"}, local) || subpath.Within(home, local) || subpath.Within(os.TempDir(), local) {
 		return true
 	}
-	return exists(local, "pyproject.toml") || exists(local, "setup.py") || exists(local, "__init__.py") ||
-		exists(local, ".git") && slices.ContainsFunc(localdata.Entries(local), func(e os.DirEntry) bool { return path.Ext(e.Name()) == ".py" })
+	if exists(local, "pyproject.toml") || exists(local, "setup.py") || exists(local, "__init__.py") {
+		return true
+	}
+	return exists(local, ".git") && slices.ContainsFunc(localdata.Entries(local), func(e os.DirEntry) bool { return path.Ext(e.Name()) == ".py" })
 }
 
 func exists(dir, name string) bool {

@@ -115,12 +115,13 @@ func referenceAt(before, after string, python bool) (reference, bool) {
 		end = i // a name with spaces; the entry is then also tried up to the first of them
 	}
 	rest, next := after[:end], after[end:]
+	isBareName := above == "" && rest == ""
 	switch {
 	case above != "" && !strings.HasSuffix(above, "/"), rest != "" && rest[0] != '/':
 		return reference{}, false // a part of another name
 	case len(above) > 1 && (above[0] == '/' || above[0] == '~'):
 		return reference{}, false // an absolute path or a URL
-	case above == "" && rest == "" && (python && !isString || isKey(key, next)):
+	case isBareName && (python && !isString || isKey(key, next)):
 		return reference{}, false
 	case python && above == "" && !isString && !strings.ContainsAny(key[strings.LastIndexByte(key, '\n')+1:], `"'`):
 		return reference{}, false // a division

@@ -121,12 +121,15 @@ func (i *installation) chooseAccount(f *installFlags) (err error) {
 // mayKeep returns an error if another account or service already manages the running node.
 func (i *installation) mayKeep(*installFlags) error {
 	h := i.here
+	isOwnProcess := h != nil && h.Unit == "" && h.UID == os.Geteuid()
+	isThisService := h != nil && h.Unit == i.Name && h.UserUnit == i.User && !i.User
+	convertsUserUnit := i.move != nil && i.userUnit != nil
 	switch {
-	case h == nil || h.Unit == "" && h.UID == os.Geteuid() || h.Unit == i.Name && h.UserUnit == i.User && !i.User:
+	case h == nil || isOwnProcess || isThisService:
 		return nil
 	case i.User && h.UID != os.Geteuid():
 		return fmt.Errorf("cvlab on this machine is already running as %s\nSign in to it with: cvlab login http://127.0.0.1:8000", local.AccountName(h.UID))
-	case h.Unit == "" || h.UserUnit && (i.User || i.move != nil && i.userUnit != nil):
+	case h.Unit == "" || h.UserUnit && (i.User || convertsUserUnit):
 		return nil
 	case h.UserUnit:
 		return fmt.Errorf("cvlab is managed by a user service of %s\nRun this as %[1]s first: cvlab uninstall --user", local.AccountName(h.UID))

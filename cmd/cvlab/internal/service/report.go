@@ -84,7 +84,8 @@ func report(ctx context.Context, ios *term.IO, i *installation, f *installFlags,
 		}
 		// The invoker either creates the cluster or was its administrator through the node's token.
 		admin, ok := invoker()
-		ok = ok && !i.User && (did == founded || converted && m.Old.UID == admin.UID)
+		wasOwner := ok && converted && m.Old.UID == admin.UID
+		ok = ok && !i.User && (did == founded || wasOwner)
 		if err := nextSteps(ctx, ios, i, c, status, did, admin, ok); err != nil {
 			_, _ = fmt.Fprintf(ios.Stderr, "warning: %v\n         For a sign-in link, run cvlab open; to add machines, cvlab token create --join\n", err)
 		}

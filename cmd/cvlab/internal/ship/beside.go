@@ -65,10 +65,12 @@ func (s *Snapshot) beside(above []string) {
 		_, err := os.Stat(at)
 		missingData := err != nil && codepath.IsDataName(path.Base(ref))
 		name, outside := strings.CutPrefix(ref, "../")
+		isMissingInside := !outside && missingData && !s.has(ref)
+		isMissing := err != nil && !missingData
 		switch {
-		case !outside && missingData && !s.has(ref) && (path.Dir(ref) == "." || s.has(path.Dir(ref))):
+		case isMissingInside && (path.Dir(ref) == "." || s.has(path.Dir(ref))):
 			s.linkInside(ref)
-		case !outside || strings.Contains(name, "/") || at == s.dir || err != nil && !missingData:
+		case !outside || strings.Contains(name, "/") || at == s.dir || isMissing:
 		default:
 			s.link(path.Join(codepath.BesideDir, name), filepath.ToSlash(at))
 			if err == nil {

@@ -166,7 +166,8 @@ func (s *Snapshot) Sources() []Source {
 	var all []Source
 	left := int64(readAllForParents)
 	for _, f := range s.Files {
-		readable := cmdline.IsScript(f.Path) && path.Ext(f.Path) != ".ipynb" || cmdline.IsConfig(f.Path) || path.Ext(f.Path) == ".json" || path.Base(f.Path) == "Makefile"
+		isPlainScript := cmdline.IsScript(f.Path) && path.Ext(f.Path) != ".ipynb"
+		readable := isPlainScript || cmdline.IsConfig(f.Path) || path.Ext(f.Path) == ".json" || path.Base(f.Path) == "Makefile"
 		switch {
 		case strings.HasPrefix(f.Path, ".cvlab/"):
 		case f.Link != "" && !codepath.LeadsOut(f.Path, f.Link):

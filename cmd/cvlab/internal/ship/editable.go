@@ -38,8 +38,8 @@ func EditableIn(dir string) Editable {
 		e.read(site)
 	}
 	e.Paths = slices.DeleteFunc(e.Paths, func(name string) bool {
-		return !filepath.IsAbs(name) || strings.Contains(name, "site-packages") || strings.Contains(name, "dist-packages") ||
-			!fsutil.Exists(name) && !fsutil.Exists(name+".py")
+		isInstalled := strings.Contains(name, "site-packages") || strings.Contains(name, "dist-packages")
+		return !filepath.IsAbs(name) || isInstalled || !fsutil.Exists(name) && !fsutil.Exists(name+".py")
 	})
 	slices.Sort(e.Paths)
 	e.Paths = slices.Compact(e.Paths)
@@ -50,7 +50,8 @@ func EditableIn(dir string) Editable {
 func userSites(dir string) []string {
 	home, err := os.UserHomeDir()
 	config := readText(filepath.Join(dir, "pyvenv.cfg"))
-	if err != nil || os.Getenv("PYTHONNOUSERSITE") != "" || dir != "" && config != "" && !strings.Contains(config, "site-packages = true") {
+	isIsolated := dir != "" && config != "" && !strings.Contains(config, "site-packages = true")
+	if err != nil || os.Getenv("PYTHONNOUSERSITE") != "" || isIsolated {
 		return nil
 	}
 	sites := glob(cmp.Or(os.Getenv("PYTHONUSERBASE"), filepath.Join(home, ".local")), "lib/python*/site-packages")

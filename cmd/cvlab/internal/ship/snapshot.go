@@ -235,7 +235,8 @@ func (s *Snapshot) leftOut(ctx context.Context, mentioned, with, above []string)
 	inData := s.ignoredData(entries)
 	for _, entry := range entries {
 		name, isDir := strings.CutSuffix(entry, "/")
-		if name == "" || isLitter(name) && !names(mentioned, name) || s.has(name) || s.inDataset(name) || s.behindLink(name) {
+		isUnusedLitter := isLitter(name) && !names(mentioned, name)
+		if name == "" || isUnusedLitter || s.has(name) || s.inDataset(name) || s.behindLink(name) {
 			continue
 		}
 		at := filepath.Join(s.dir, filepath.FromSlash(name))
@@ -244,8 +245,9 @@ func (s *Snapshot) leftOut(ctx context.Context, mentioned, with, above []string)
 			continue
 		}
 		asked := slices.ContainsFunc(with, func(w string) bool { return path.Clean(filepath.ToSlash(w)) == name })
+		isCopyable := !isDir && info.Mode().IsRegular() && (info.Size() <= mostIgnored || asked)
 		switch needed := asked || names(mentioned, name); {
-		case !isDir && needed && info.Mode().IsRegular() && (info.Size() <= mostIgnored || asked), isDir && asked:
+		case needed && isCopyable, isDir && asked:
 			if err := s.add(ctx, s.dir, name); err != nil {
 				return err
 			}

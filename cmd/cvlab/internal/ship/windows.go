@@ -91,7 +91,8 @@ func (c *scriptConverter) scan(commands string) {
 func (c *scriptConverter) read(f api.CodeFile) []byte {
 	name, ext := path.Base(f.Path), path.Ext(f.Path)
 	shell := c.sourced[name] && ext != ".py" || slices.Contains([]string{".sh", ".bash", ".zsh", ".sbatch", ".slurm", ".mk"}, ext) || strings.EqualFold(name, "Makefile")
-	if f.Link != "" || f.Size == 0 || f.Size > maxConverted || strings.HasPrefix(f.Path, codepath.GitDir+"/") || !shell && ext != "" && ext != ".py" && !f.Executable && !c.executed[name] {
+	mayBeScript := shell || ext == "" || ext == ".py" || f.Executable || c.executed[name]
+	if f.Link != "" || f.Size == 0 || f.Size > maxConverted || strings.HasPrefix(f.Path, codepath.GitDir+"/") || !mayBeScript {
 		return nil
 	}
 	file, err := c.s.Open(f)

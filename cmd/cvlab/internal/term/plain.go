@@ -12,7 +12,8 @@ func Plain(s string) string {
 		if r == '\t' { // common in the output of trainings
 			return ' '
 		}
-		if r < ' ' || r == 0x7f || r >= 0x80 && r < 0xa0 || turnsText(r) {
+		isControl := r < ' ' || r == 0x7f || r >= 0x80 && r < 0xa0
+		if isControl || turnsText(r) {
 			return utf8.RuneError
 		}
 		return r
@@ -21,7 +22,9 @@ func Plain(s string) string {
 
 // turnsText knows the characters that make a line look like another one: line separators and changes of direction.
 func turnsText(r rune) bool {
-	return r == 0x2028 || r == 0x2029 || r >= 0x202a && r <= 0x202e || r >= 0x2066 && r <= 0x2069
+	separatesLines := r == 0x2028 || r == 0x2029
+	changesDirection := r >= 0x202a && r <= 0x202e || r >= 0x2066 && r <= 0x2069
+	return separatesLines || changesDirection
 }
 
 // PlainLines is plain for text that may have lines.

@@ -77,7 +77,8 @@ func (m *Multirun) readAxes(from, to, limit int) error {
 			continue
 		}
 		values, ok := valuesOf(o[2], 0, limit)
-		if !ok || word.Dynamic && values != nil || strings.Contains(o[1], "hydra/sweeper") || strings.Contains(o[1], "hydra.sweeper") {
+		setsSweeper := strings.Contains(o[1], "hydra/sweeper") || strings.Contains(o[1], "hydra.sweeper")
+		if !ok || word.Dynamic && values != nil || setsSweeper {
 			return message.Err("hydra.cannot_list", "override", usertext.Quote(word.Text))
 		}
 		if values != nil {

@@ -104,7 +104,7 @@ func (s *scanner) token(begin int) {
 	switch c := s.text[s.i]; {
 	case isBlank(c):
 		s.i++
-	case c == '#' && (s.i == 0 || !s.open || isBlank(s.text[s.i-1]) || s.i == begin):
+	case c == '#' && s.mayStartComment(begin):
 		s.rest(comment)
 	case c == ':' && (s.splits(s.i+1) || s.flow > 0 && !s.open):
 		s.i++
@@ -138,12 +138,20 @@ func (s *scanner) token(begin int) {
 	}
 }
 
+// mayStartComment reports whether a # at the current position would start a comment.
+func (s *scanner) mayStartComment(begin int) bool {
+	return s.i == 0 || !s.open || isBlank(s.text[s.i-1]) || s.i == begin
+}
+
 // plain consumes an unquoted scalar, up to its end on this line.
 func (s *scanner) plain() {
 	from, end := s.i, s.i
 	for !s.ends(s.i) {
 		c := s.text[s.i]
-		if c == ':' && s.splits(s.i+1) || c == '#' && s.i > from && isBlank(s.text[s.i-1]) || s.flow > 0 && strings.IndexByte(",[]{}", c) >= 0 {
+		endsKey := c == ':' && s.splits(s.i+1)
+		startsComment := c == '#' && s.i > from && isBlank(s.text[s.i-1])
+		endsItem := s.flow > 0 && strings.IndexByte(",[]{}", c) >= 0
+		if endsKey || startsComment || endsItem {
 			break
 		}
 		s.i++

@@ -16,7 +16,8 @@ import (
 // returned unchanged.
 func Tidied(text string) (string, []Problem) {
 	odd, lost := strings.ContainsFunc(text, isOdd), strings.IndexRune(text, utf8.RuneError)
-	if !odd && lost < 0 && !strings.Contains(text, "\t") && !strings.Contains(text, "```") || checkText(text) != nil {
+	isTidy := !odd && lost < 0 && !strings.Contains(text, "\t") && !strings.Contains(text, "```")
+	if isTidy || checkText(text) != nil {
 		return text, nil
 	}
 	_, broken := Load(text)
@@ -74,7 +75,10 @@ func isFullWidth(r rune) bool { return r >= '！' && r <= '～' }
 func IsCurly(r rune) bool { return strings.ContainsRune("“”„‟‘’‚‛", r) }
 
 func isOdd(r rune) bool {
-	return r > 0x7f && (isSpace(r) || isInvisible(r) || isFullWidth(r) || IsCurly(r) || r == '−')
+	if r < utf8.RuneSelf {
+		return false
+	}
+	return isSpace(r) || isInvisible(r) || isFullWidth(r) || IsCurly(r) || r == '−'
 }
 
 // oddKey matches a key followed by a colon look-alike, or by a colon and a space look-alike.

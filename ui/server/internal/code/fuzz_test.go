@@ -17,7 +17,9 @@ func FuzzUploadName(f *testing.F) {
 		if !ok {
 			return
 		}
-		if again := sum + "@" + strconv.FormatInt(from, 10); len(sum) != 64 || strings.ContainsAny(sum, "/.\\") || from < 0 || name != sum && name != again {
+		again := sum + "@" + strconv.FormatInt(from, 10)
+		hasOtherForm := name != sum && name != again
+		if len(sum) != 64 || strings.ContainsAny(sum, "/.\\") || from < 0 || hasOtherForm {
 			t.Errorf("%q is %q from %d on", name, sum, from)
 		}
 	})

@@ -33,7 +33,8 @@ func (s *Service) credentialsIn(ctx context.Context, digest string, c *api.CodeS
 		}
 		found := f.Link == "" && credential.IsFile(f.Path) || containsAny(masks, []byte(f.Path+"\x00"+f.Link))
 		suspect := credential.MayBeFile(f.Path) && f.Size <= credential.MostRead
-		if !found && f.Link == "" && f.Size > 0 && (suspect || len(masks) > 0 && f.Size <= maxScanned) {
+		needsScan := suspect || len(masks) > 0 && f.Size <= maxScanned
+		if !found && f.Link == "" && f.Size > 0 && needsScan {
 			text, err := s.codeFile(ctx, digest, f.Path)
 			if err != nil {
 				return nil, err

@@ -216,7 +216,9 @@ func withinRights(v fsm.View, r *http.Request, c fsm.Command) error {
 		c.Own = true
 	case *fsm.Retry:
 		for _, id := range c.Experiments {
-			if e := v.Experiment(id); !mayUseHigh && e != nil && e.Priority >= fsm.High && (e.Status == fsm.Failed || e.Status == fsm.Cancelled) {
+			e := v.Experiment(id)
+			isRetried := e != nil && (e.Status == fsm.Failed || e.Status == fsm.Cancelled)
+			if !mayUseHigh && isRetried && e.Priority >= fsm.High {
 				return api.NewError(http.StatusForbidden, message.New("api.high_refused"), message.New("api.lower_before_retry", "experiment", id))
 			}
 		}

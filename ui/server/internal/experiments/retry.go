@@ -24,7 +24,8 @@ func addRetryOptions(v fsm.View, c *fsm.Retry, o api.RetryOptions) (err error) {
 		if !strings.Contains(text, "=") {
 			in.Path = ""
 		}
-		if err != nil || in.Sub != "" || in.Path != "" && in.Path[0] != '/' || len(c.Datasets) == fsm.MaxInputs {
+		isRelative := in.Path != "" && in.Path[0] != '/'
+		if err != nil || in.Sub != "" || isRelative || len(c.Datasets) == fsm.MaxInputs {
 			return api.NewError(http.StatusUnprocessableEntity, message.New("data.choice_invalid"))
 		}
 		c.Datasets = append(c.Datasets, fsm.DatasetChoice{Dataset: in.Dataset, Version: in.Version, Replaces: in.Path})

@@ -101,7 +101,9 @@ func dirName(project string) string {
 	var name strings.Builder
 	for i, c := range project {
 		first, last := i == 0, i == len(project)-1
-		if c < ' ' || strings.ContainsRune(`/\:*?"<>|%`, c) || first && (c == '.' || c == '-') || last && (c == '.' || c == ' ') {
+		isBadStart := first && (c == '.' || c == '-')
+		isBadEnd := last && (c == '.' || c == ' ')
+		if c < ' ' || strings.ContainsRune(`/\:*?"<>|%`, c) || isBadStart || isBadEnd {
 			fmt.Fprintf(&name, "%%%02X", c)
 		} else {
 			name.WriteRune(c)

@@ -42,7 +42,8 @@ func (s *Base) roleOf(v fsm.View, user string) (role fsm.Role) {
 		role = s.Local.Role
 	}
 	for a := range v.AllAccess() {
-		if (a.Kind == fsm.AccessUser || a.Kind == fsm.AccessSession) && a.User == user && !a.Expired(now) && a.Role.Allows(role) {
+		isOfUser := (a.Kind == fsm.AccessUser || a.Kind == fsm.AccessSession) && a.User == user
+		if isOfUser && !a.Expired(now) && a.Role.Allows(role) {
 			role = a.Role
 		}
 	}

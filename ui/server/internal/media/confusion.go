@@ -156,12 +156,18 @@ func (t *table) matrixNames(header []string, rows []row, width int) (columns, ac
 	}
 	named, distinct := t.namedConfusion(), len(slices.Compact(slices.Sorted(slices.Values(actual)))) == len(actual)
 	_, numeric := t.number(rows[0].cells[0])
+	sharesClasses := header != nil && distinct && shared >= 2
+	sharesAll := shared == len(rows) && shared == width-1
+	startsWithClasses := func() bool {
+		return !numeric || len(rows) != width || slices.Equal(actual[:shared], columns[1:shared+1]) || header[0] == ""
+	}
+	hasRowNames := distinct && (!numeric || header != nil)
 	switch {
-	case header != nil && distinct && shared >= 2 && (shared == len(rows) && shared == width-1 || named && (!numeric || len(rows) != width || slices.Equal(actual[:shared], columns[1:shared+1]) || header[0] == "")):
+	case sharesClasses && (sharesAll || named && startsWithClasses()):
 		return columns[1:], actual, 1
 	case named && len(rows) == width && numeric:
 		return columns, columns, 0
-	case named && len(rows) == width-1 && distinct && (!numeric || header != nil):
+	case named && len(rows) == width-1 && hasRowNames:
 		// true_cat versus pred_cat.
 		return actual, actual, 1
 	}

@@ -146,7 +146,9 @@ func labelOf(n *name, slot int) label {
 	word = leadingWord(back)
 	back = back[len(word):]
 	rest := strings.TrimLeft(back, joiners)
-	if after := meaning(word); after.axis != "" && len(word) > 1 && (rest == "" || !isDigit(rest[0]) || leadingWord(tail) != "") {
+	after := meaning(word)
+	labelsNext := rest != "" && isDigit(rest[0]) && leadingWord(tail) == ""
+	if after.axis != "" && len(word) > 1 && !labelsNext {
 		after.after = len(tail) - len(back)
 		return after
 	}

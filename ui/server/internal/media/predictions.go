@@ -56,7 +56,8 @@ func (t *table) predictions() *predictions {
 			predicted = -1
 		}
 	}
-	if predicted < 0 && perClass == nil && (score < 0 || len(labels) != 2 || len(t.rows) <= 2) {
+	hasBinaryScores := score >= 0 && len(labels) == 2 && len(t.rows) > 2
+	if predicted < 0 && perClass == nil && !hasBinaryScores {
 		return nil
 	}
 	for class := range perClass {

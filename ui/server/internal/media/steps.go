@@ -140,7 +140,9 @@ func (s *shape) looksLikeTime(slot int) bool {
 			round++
 		}
 	}
-	return ordered && (2*slow >= len(values) || 4*skips >= len(values) && s.isCounter(slot)) || round >= 2 && 2*round >= len(values)
+	hasRoundStrides := round >= 2 && 2*round >= len(values)
+	countsTime := ordered && (2*slow >= len(values) || 4*skips >= len(values) && s.isCounter(slot))
+	return countsTime || hasRoundStrides
 }
 
 // maxCounter is the number of digits that scripts pad an epoch to. IDs of images are often longer.

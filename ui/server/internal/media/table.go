@@ -99,7 +99,8 @@ func parseTable(file string, data []byte) *table {
 	width, _ := usualWidth(t.rows[:min(len(t.rows), probedRows)])
 	first := slices.IndexFunc(t.rows, func(r row) bool {
 		filled := len(r.cells) - count(r.cells, "")
-		return filled >= min(width, 2) && 2*filled >= width && !strings.HasPrefix(r.cells[0], "sep=") && (len(r.cells) >= width || !strings.HasPrefix(r.cells[0], "#"))
+		isFilled := filled >= min(width, 2) && 2*filled >= width
+		return isFilled && !strings.HasPrefix(r.cells[0], "sep=") && (len(r.cells) >= width || !strings.HasPrefix(r.cells[0], "#"))
 	})
 	t.rows = t.rows[max(first, 0):]
 	if len(t.rows) > 0 && slices.ContainsFunc(t.rows[0].cells, func(c string) bool { _, is := t.number(c); return !is }) {

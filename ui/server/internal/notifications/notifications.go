@@ -204,7 +204,9 @@ func (s *Handlers) sealMailPassword(c *fsm.SetDelivery) (err error) {
 }
 
 func webAddress(text string) error {
-	if u, err := url.Parse(text); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.User != nil || u.RawQuery != "" {
+	u, err := url.Parse(text)
+	isWeb := err == nil && (u.Scheme == "http" || u.Scheme == "https")
+	if !isWeb || u.Hostname() == "" || u.User != nil || u.RawQuery != "" {
 		return message.Err("api.address_invalid")
 	}
 	return nil

@@ -92,7 +92,8 @@ func (all *listings) of(run runs.Ref) (*listing, *grouped) {
 // listing.
 func (all *listings) get(ctx context.Context, from runaccess.Source, run runs.Ref, open, refresh bool) (*grouped, error) {
 	good := func(g *grouped) bool {
-		return g != nil && !g.partial && (!refresh || g.open == open && time.Now().Before(g.until))
+		isComplete := g != nil && !g.partial
+		return isComplete && (!refresh || g.open == open && time.Now().Before(g.until))
 	}
 	l, done := all.of(run)
 	if good(done) {

@@ -302,7 +302,9 @@ func exported(t testing.TB, v fsm.View, text string, l message.Language) string 
 		for _, a := range e.Attr {
 			name, value := a.Name.Local, strings.ToLower(a.Value)
 			web := strings.HasPrefix(value, "http") || strings.HasPrefix(value, "mailto:") || strings.HasPrefix(value, "#")
-			if strings.HasPrefix(name, "on") || name == "style" || name == "src" && !strings.HasPrefix(value, "data:image/") || name == "href" && !web {
+			fetches := name == "src" && !strings.HasPrefix(value, "data:image/")
+			hasOtherScheme := name == "href" && !web
+			if strings.HasPrefix(name, "on") || name == "style" || fetches || hasOtherScheme {
 				t.Fatalf("%q gives %s=%q", text, name, a.Value)
 			}
 		}
@@ -362,7 +364,8 @@ func TestChartsOfAnyValues(t *testing.T) {
 			c.points = append(c.points, point{float64(i * rapid.IntRange(1, 1e6).Draw(t, "step")), y})
 		}
 		svg := drawChart(b, "loss", "step", []curve{c})
-		if svg != "" && (strings.Contains(svg, "NaN") || strings.Contains(svg, "Inf") || !strings.Contains(svg, `"end"`) || strings.Count(svg, `"middle"`) < 2) {
+		isFinite := !strings.Contains(svg, "NaN") && !strings.Contains(svg, "Inf")
+		if svg != "" && (!isFinite || !strings.Contains(svg, `"end"`) || strings.Count(svg, `"middle"`) < 2) {
 			t.Fatal(svg)
 		}
 	})

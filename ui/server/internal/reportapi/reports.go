@@ -79,7 +79,10 @@ func (s *Handlers) List(w http.ResponseWriter, r *http.Request) error {
 	}
 	out := api.ReportsAnswer{Reports: []api.ReportSummary{}}
 	for x := range v.Reports() {
-		if x.Deleted() == handler.Flag(r, "deleted") && (!x.Deleted() || manages(who, x.Authored)) && (project == "" || x.Project == project) && (user == "" || x.Author == user) {
+		isVisible := !x.Deleted() || manages(who, x.Authored)
+		isOfProject := project == "" || x.Project == project
+		isOfUser := user == "" || x.Author == user
+		if x.Deleted() == handler.Flag(r, "deleted") && isVisible && isOfProject && isOfUser {
 			out.Reports = append(out.Reports, reportSummary(v, who, x))
 		}
 	}

@@ -147,7 +147,8 @@ func (s *Handlers) takeSnapshot(r *http.Request, n *fsm.Node, order datasets.Sca
 func (s *Handlers) latestSnapshot(v fsm.View, user string, match func(*fsm.Tree) bool) (latest *fsm.Tree) {
 	online := s.Environments.Online()
 	for t := range v.Trees() {
-		if t.User() != user || v.EnvironmentSource(t) == "" || !match(t) || latest != nil && t.Taken.At.Before(latest.Taken.At) {
+		isOlder := latest != nil && t.Taken.At.Before(latest.Taken.At)
+		if t.User() != user || v.EnvironmentSource(t) == "" || !match(t) || isOlder {
 			continue
 		}
 		if slices.ContainsFunc(t.Sources(), func(h fsm.Holder) bool { return online[h.Node] }) {

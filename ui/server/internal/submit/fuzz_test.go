@@ -29,7 +29,8 @@ func FuzzAddBody(f *testing.F) {
 			_, err = parseAdd(fsm.New().View(), q, nil)
 		}
 		e, ours := errors.AsType[*api.Error](err)
-		if err != nil && (!ours || e.Status < 400 || e.Status >= 500 || e.Detail == "") {
+		isClientError := ours && e.Status >= 400 && e.Status < 500 && e.Detail != ""
+		if err != nil && !isClientError {
 			t.Errorf("%q: %v", body, err)
 		}
 	})

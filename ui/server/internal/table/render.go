@@ -82,7 +82,9 @@ func escapeMarkdown(s string) string {
 	var out strings.Builder
 	for i, r := range runes {
 		// An underscore within a word, as in val_acc, is not emphasis.
-		if strings.ContainsRune("\\`*[]<>|~&$", r) || r == '_' && (!inWord(i-1) || !inWord(i+1)) || i == 0 && strings.ContainsRune("#+-", r) {
+		isEmphasis := r == '_' && (!inWord(i-1) || !inWord(i+1))
+		startsBlock := i == 0 && strings.ContainsRune("#+-", r)
+		if strings.ContainsRune("\\`*[]<>|~&$", r) || isEmphasis || startsBlock {
 			out.WriteByte('\\')
 		}
 		out.WriteRune(r)

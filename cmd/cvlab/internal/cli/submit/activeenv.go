@@ -124,7 +124,8 @@ func runsHere(ctx context.Context, env *cli.Env, c *client.Client, r api.AddRequ
 		return false
 	}
 	d, want := devices[at], made.Spec.Device
-	if d.NoExec || d.Draining || d.State != "active" || want.Nodes > 1 || want.Node != "" && want.Node != d.Name && want.Node != d.ID {
+	wantsOtherMachine := want.Node != "" && want.Node != d.Name && want.Node != d.ID
+	if d.NoExec || d.Draining || d.State != "active" || want.Nodes > 1 || wantsOtherMachine {
 		return false
 	}
 	for key, value := range made.Spec.Where {

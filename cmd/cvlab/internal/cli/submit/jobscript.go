@@ -79,7 +79,8 @@ func isScriptText(text string) bool {
 		}
 		_, err := exec.LookPath(words[0])
 		known := regexp.MustCompile(`^(cd|set|export|source|\.|for|if|while|echo|module|conda|srun|torchrun|python[0-9.]*|\./.+|[A-Z_][A-Z0-9_]*=.*)$`)
-		return (err == nil || known.MatchString(words[0])) && (len(words) == 1 || words[1] != ":" && words[1] != "=")
+		isCommand := err == nil || known.MatchString(words[0])
+		return isCommand && (len(words) == 1 || words[1] != ":" && words[1] != "=")
 	}
 	return false
 }
@@ -130,8 +131,10 @@ func shellScripts(r *api.AddRequest, h submittedCommand) []string {
 		}
 		text := spec.UnixText(head(file, maxScript))
 		first, _, _ := strings.Cut(text, "\n")
-		if shebang, is := strings.CutPrefix(first, "#!"); is && isShell(interpreter(shebang)) || i > 0 && isShell(words[i-1]) ||
-			slices.Contains([]string{".sh", ".bash", ".sbatch", ".slurm"}, filepath.Ext(file)) || strings.EqualFold(file, "Makefile") {
+		shebang, is := strings.CutPrefix(first, "#!")
+		runsInShell := is && isShell(interpreter(shebang)) || i > 0 && isShell(words[i-1])
+		hasShellSuffix := slices.Contains([]string{".sh", ".bash", ".sbatch", ".slurm"}, filepath.Ext(file))
+		if runsInShell || hasShellSuffix || strings.EqualFold(file, "Makefile") {
 			texts, words = append(texts, text), append(words, shellWords(text)...)
 		}
 	}

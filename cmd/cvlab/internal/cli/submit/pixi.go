@@ -19,7 +19,10 @@ func (t *caller) usePixi(ctx context.Context, r *api.AddRequest, f *submitFlags)
 	h := withScriptFiles(r, lookHere(*r))
 	active := pixi.Project{Manifest: t.variables["PIXI_PROJECT_MANIFEST"], Environment: t.variables["PIXI_ENVIRONMENT_NAME"]}
 	calls := callsPixi(r, h)
-	if !calls && active.Manifest == "" || h.spec == nil || h.environment+h.spec.Image != "" || calls && (f.noSnapshot || f.noCode) || !t.onMachine() || !t.current() {
+	usesPixi := calls || active.Manifest != ""
+	choosesOwn := h.spec == nil || h.environment+h.spec.Image != ""
+	forbidsShipping := calls && (f.noSnapshot || f.noCode)
+	if !usesPixi || choosesOwn || forbidsShipping || !t.onMachine() || !t.current() {
 		return h
 	}
 	if !calls {

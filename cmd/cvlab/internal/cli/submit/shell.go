@@ -213,7 +213,8 @@ func passes(refusal *api.Error) bool {
 // ended returns an error that describes how an experiment ended and carries its exit code.
 func ended(d api.Detail) error {
 	code := exitcode.Failed
-	if d.ExitCode != nil && (d.Status == fsm.Completed || *d.ExitCode > 0) && *d.ExitCode >= 0 && *d.ExitCode < 256 {
+	isValid := d.ExitCode != nil && *d.ExitCode >= 0 && *d.ExitCode < 256
+	if isValid && (d.Status == fsm.Completed || *d.ExitCode > 0) {
 		code = *d.ExitCode
 	}
 	why := d.Message

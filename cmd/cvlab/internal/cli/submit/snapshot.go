@@ -87,7 +87,8 @@ func activatedBy(words []string) []string {
 			continue
 		}
 		dir := environmentOf(expandHome(word))
-		byConda := isCondaBase(dir) && dir != "" || word == "activate" && i > 0 && slices.Contains([]string{"conda", "mamba", "source", "."}, words[i-1])
+		isActivation := word == "activate" && i > 0 && slices.Contains([]string{"conda", "mamba", "source", "."}, words[i-1])
+		byConda := isCondaBase(dir) && dir != "" || isActivation
 		if !byConda {
 			dirs = append(dirs, dir)
 			continue

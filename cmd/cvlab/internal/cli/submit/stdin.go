@@ -85,14 +85,17 @@ func readsProgram(command []string) (reads, explicit bool) {
 	for i := 0; i < len(args); i++ {
 		arg := args[i]
 		short := len(arg) > 1 && (arg[0] == '-' || arg[0] == '+') && arg[1] != '-'
+		hasShellOption := shell && short && strings.Contains(arg, "s")
+		isOperand := !short && !strings.HasPrefix(arg, "--")
+		namesProgram := strings.Contains(arg, "c") || !shell && strings.ContainsAny(arg, "me")
 		switch {
-		case arg == "-" || arg == "/dev/stdin" || shell && short && strings.Contains(arg, "s"):
+		case arg == "-" || arg == "/dev/stdin" || hasShellOption:
 			return true, true
-		case arg == "--version" || arg == "--help" || arg == "-V" || !short && !strings.HasPrefix(arg, "--"):
+		case arg == "--version" || arg == "--help" || arg == "-V" || isOperand:
 			return false, false
 		case !shell && (arg == "-W" || arg == "-X"), shell && short && strings.HasSuffix(strings.ToLower(arg), "o"):
 			i++ // the option's value
-		case short && arg[1] != 'W' && arg[1] != 'X' && (strings.Contains(arg, "c") || !shell && strings.ContainsAny(arg, "me")):
+		case short && arg[1] != 'W' && arg[1] != 'X' && namesProgram:
 			return false, false
 		}
 	}

@@ -172,7 +172,8 @@ func (u upload) enclosing(cwd string, scripts []string) string {
 			above = filepath.Dir(above)
 		}
 		// An absolute path may lead to an unrelated directory.
-		related := !filepath.IsAbs(name) || isProject(above) || ship.Resolve(name) == above || isFile(name) && filepath.Dir(ship.Resolve(name)) == above
+		isDirectlyInside := isFile(name) && filepath.Dir(ship.Resolve(name)) == above
+		related := !filepath.IsAbs(name) || isProject(above) || ship.Resolve(name) == above || isDirectlyInside
 		if related && !ship.TooBroad(above) {
 			root = above
 		}
@@ -211,7 +212,8 @@ func (h submittedCommand) scripts() []string {
 		if !isFile(file) || slices.Contains(found, file) || environmentOf(file) != "" || strings.Contains(file, "-packages/") {
 			continue
 		}
-		if cmdline.IsScript(file) || cmdline.IsConfig(file) || filepath.Ext(file) == "" && strings.Contains(file, "/") && strings.HasPrefix(head(file, 2), "#!") {
+		hasShebang := filepath.Ext(file) == "" && strings.Contains(file, "/") && strings.HasPrefix(head(file, 2), "#!")
+		if cmdline.IsScript(file) || cmdline.IsConfig(file) || hasShebang {
 			found = append(found, file)
 		}
 	}

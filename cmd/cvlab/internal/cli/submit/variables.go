@@ -196,7 +196,8 @@ func (t *caller) relevant(r *api.AddRequest, h submittedCommand) (names []string
 		read[m[1]] = true
 	}
 	for name, value := range t.variables {
-		if value != "" && name != "PATH" && (read[name] || matches(relevantVariables, name)) && !matches(tiedVariables, name) && !t.follows(name, r) {
+		mayBeRead := read[name] || matches(relevantVariables, name)
+		if value != "" && name != "PATH" && mayBeRead && !matches(tiedVariables, name) && !t.follows(name, r) {
 			names = append(names, name)
 		}
 	}

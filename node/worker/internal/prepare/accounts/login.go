@@ -149,7 +149,8 @@ func isCredential(name, value string) bool {
 	if strings.HasSuffix(strings.ToLower(name), "_proxy") { // proxy addresses may omit the scheme
 		return strings.Contains(value, "@")
 	}
-	return name != "PATH" && (credential.IsVariable(name, value) || credential.IsName(name) && len(value) >= credential.LeastMasked && !filepath.IsAbs(value))
+	mayBeSecret := credential.IsName(name) && len(value) >= credential.LeastMasked && !filepath.IsAbs(value)
+	return name != "PATH" && (credential.IsVariable(name, value) || mayBeSecret)
 }
 
 // daemonsOwn reports whether a variable is private to the daemon: one of its settings or secrets,

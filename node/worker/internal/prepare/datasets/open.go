@@ -137,7 +137,8 @@ func (v *provision) originalPath(ctx context.Context, d *dataset) (target string
 	}
 	// What the user has placed explicitly comes first.
 	claims := func(in fsm.Input) bool {
-		return in.Kind == fsm.TreeDataset && path.IsAbs(in.Path) && overlaps(in.Path) && (in.Tree != d.Tree || in.Path != path.Join(d.original, in.Sub))
+		isOtherData := in.Tree != d.Tree || in.Path != path.Join(d.original, in.Sub)
+		return in.Kind == fsm.TreeDataset && path.IsAbs(in.Path) && overlaps(in.Path) && isOtherData
 	}
 	switch {
 	case slices.ContainsFunc(v.o.Spec.LocalData, overlaps), slices.ContainsFunc(v.o.Spec.Inputs, claims),

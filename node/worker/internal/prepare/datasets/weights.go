@@ -189,7 +189,8 @@ func isScratch(name string) bool {
 // isBookkeeping reports whether the libraries rewrite a file of their cache in place.
 func isBookkeeping(name string) bool {
 	parts := strings.Split(name, "/")
-	return len(parts) == 1 || name == "hub/trusted_list" || len(parts) > 2 && (parts[1] == "refs" || parts[1] == ".no_exist")
+	isHubRecord := len(parts) > 2 && (parts[1] == "refs" || parts[1] == ".no_exist")
+	return len(parts) == 1 || name == "hub/trusted_list" || isHubRecord
 }
 
 // writeCached creates entries below dir. The first of several with one name wins.

@@ -69,7 +69,9 @@ next:
 	for s != "" {
 		for i := 0; i < len(pairs); i += 2 {
 			// Attempt 1 must not match attempt 10.
-			if rest, ok := strings.CutPrefix(s, pairs[i]); ok && pairs[i] != "" && (rest == "" || rest[0] < '0' || rest[0] > '9') {
+			rest, ok := strings.CutPrefix(s, pairs[i])
+			endsNumber := rest == "" || rest[0] < '0' || rest[0] > '9'
+			if ok && pairs[i] != "" && endsNumber {
 				out.WriteString(pairs[i+1])
 				s = rest
 				continue next

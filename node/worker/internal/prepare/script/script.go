@@ -110,7 +110,8 @@ func runWindowsScript(job executor.Job, files *scriptFiles) []string {
 	saved := readScript(job, argv[at])
 	text := spec.UnixText(saved)
 	first, _, _ := strings.Cut(text, "\n")
-	if strings.HasPrefix(saved, first+"\n") || text == saved || strings.Contains(text, "\x00") || at == 0 && !strings.HasPrefix(text, "#!") {
+	lacksInterpreter := at == 0 && !strings.HasPrefix(text, "#!")
+	if strings.HasPrefix(saved, first+"\n") || text == saved || strings.Contains(text, "\x00") || lacksInterpreter {
 		return argv
 	}
 	if at == 0 {

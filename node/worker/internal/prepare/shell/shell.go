@@ -101,7 +101,8 @@ func keptVariables(env, login, asked map[string]string) string {
 	for _, name := range slices.Sorted(maps.Keys(env)) {
 		_, isAsked := asked[name]
 		ofShell := slices.Contains([]string{"TERM", "LANG", "PS1", "PROMPT_COMMAND", "ZDOTDIR", "CONDA_EXE"}, name)
-		if (isAsked || env[name] != login[name]) && hook.IsShellName(name) && !ofShell && !strings.HasPrefix(name, "CVLAB_") {
+		isOfRun := isAsked || env[name] != login[name]
+		if isOfRun && hook.IsShellName(name) && !ofShell && !strings.HasPrefix(name, "CVLAB_") {
 			names = append(names, name)
 		}
 	}
