@@ -75,7 +75,7 @@ func Open(ctx context.Context, o Options) (_ *Member, err error) {
 	if err = checkOwner(o.Dir, file, id); err != nil {
 		return nil, err
 	}
-	space, err := raftlog.OpenSpace(o.Dir, o.Disk, log)
+	space, err := raftlog.OpenSpace(o.Dir, o.Disk, o.DiskMeter, log)
 	if err != nil {
 		return nil, err
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/membership"
 	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/cluster/raftlog"
+	"github.com/deveronica/cvlab/executor/lib/diskbudget"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 )
@@ -35,6 +36,8 @@ type Options struct {
 	Finishing []fsm.Token
 	// Disk bounds what the member keeps of the data directory's file system for a time when others have filled it.
 	Disk raftlog.DiskLimits
+	// DiskMeter may be nil.
+	DiskMeter diskbudget.Meter
 	// DiskOf reads a node's word on its disk out of what it gave to SendHealth or PublishHealth; nil means that nobody says any.
 	DiskOf func(payload []byte) raftlog.DiskState
 	// DiskAdviceOf reads the cause and the remedy of a short disk from the same payload. It may be nil.

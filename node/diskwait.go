@@ -92,7 +92,7 @@ func (o *Opener) awaitRoom(ctx context.Context) error {
 func (o *Opener) look(ctx context.Context) error {
 	tried := make(chan error, 1)
 	var left sync.WaitGroup
-	left.Go(func() { tried <- tryDisk(o.Options.DataDir, o.Options.Disk) })
+	left.Go(func() { tried <- tryDisk(o.Options) })
 	for {
 		select {
 		case err := <-tried:
@@ -116,12 +116,13 @@ func (o *Opener) say(sentence string) {
 }
 
 // tryDisk says what a node would find: whether there is room for it, and whether a small file can be made durable.
-func tryDisk(dir string, limits raftlog.DiskLimits) error {
+func tryDisk(o Options) error {
+	dir := o.DataDir
 	if err := atomicfile.MkdirAll(dir, 0o700); err != nil {
 		return fmt.Errorf("create the data directory: %w; choose another one with --data", err)
 	}
 	member := datadir.Admitted(dir)
-	if err := raftlog.RoomToStart(dir, limits, member); err != nil {
+	if err := raftlog.RoomToStart(dir, o.Disk, o.DiskMeter, member); err != nil {
 		if member {
 			return fmt.Errorf("%w; uploads and metrics there are caches that you can delete, but runs, attempts, archive and trees may hold the only copies of results", err)
 		}

@@ -20,7 +20,7 @@ func (n *Node) openInputs() (err error) {
 		DataDir: n.o.DataDir, Member: n.member, Peers: n.peers, Who: mesh.PeerID, Logger: logger,
 		Accounts: worker.NewAccountFinder(filepath.Join(n.o.DataDir, worker.RunsDir), logger), NodeUser: localtoken.Account(),
 		NoExec: n.o.NoExec, Glibc: n.glibc,
-		Size: n.o.CacheSize, Rate: n.o.TransferRate, Budget: n.budget,
+		Size: n.o.CacheSize, Rate: n.o.TransferRate, Budget: n.budget, DiskMeter: n.o.DiskMeter,
 	})
 	return err
 }

@@ -167,7 +167,7 @@ func (n *Node) openData(context.Context) error {
 		return err
 	}
 	n.closers.add("lock", lockFile.Close)
-	n.budget = diskbudget.New(dir, n.o.Disk.FloorOn)
+	n.budget = n.o.DiskMeter.Budget(dir, n.o.Disk.FloorOn)
 	if err := datadir.FinishLeaving(dir); err != nil {
 		return err
 	}
@@ -210,7 +210,7 @@ func (n *Node) openMachine(ctx context.Context) error {
 	var err error
 	n.monitor, err = gpu.Open(ctx, gpu.Options{
 		Simulated: n.o.SimulatedGPUs, SimulatedFile: n.o.SimulatedFile, NodeID: n.id.ID(), Held: n.heldGPUs, Pretended: n.simulatedProcesses,
-		Exclude: n.o.ExcludeGPUs, DataDir: n.o.DataDir, Logger: n.o.Logger,
+		Exclude: n.o.ExcludeGPUs, DataDir: n.o.DataDir, DiskMeter: n.o.DiskMeter, Logger: n.o.Logger,
 	})
 	if err != nil {
 		return fmt.Errorf("detect GPUs: %w", err)
@@ -269,6 +269,7 @@ func (n *Node) openCluster(ctx context.Context) error {
 		Dir: n.o.DataDir, Identity: n.id, Mesh: n.mesh, Peers: n.peerList, GossipAddr: n.o.Gossip, Advertise: n.o.Advertise,
 		Self: n.self, Disk: n.o.Disk, DiskOf: health.DiskOf, DiskAdviceOf: health.DiskAdviceOf, UnavailableOf: health.UnavailableOf, Health: n.word, Logger: n.o.Logger, At: n.o.At, Clock: n.o.Clock,
 		Tuning: cluster.Tuning{Gossip: membership.GossipTuning{ForgetDead: n.o.Forget}}, Finishing: worker.Interrupted(n.found, n.boot),
+		DiskMeter: n.o.DiskMeter,
 	}
 	if n.o.Join == "" {
 		o.Found = &cluster.Founding{Name: n.o.ClusterName, Accounts: n.o.Accounts}
@@ -345,7 +346,7 @@ func (n *Node) openHandlers(context.Context) error {
 	if err != nil {
 		return err
 	}
-	datadir.ReserveInodes(n.o.DataDir)
+	datadir.ReserveInodes(n.o.DataDir, n.o.DiskMeter)
 	n.storage = storage.New(storage.Options{
 		SharedDirs: func() []string { return worker.SharedDirs(n.o.DataDir) },
 		Member:     n.member, Peers: n.peers, Archive: n.archive, Trees: n.inputs.API, Cache: n.inputs.Space, Budget: n.budget, Health: n.machines.Health, Logger: logger.With("component", "storage"),

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/raftlog"
+	"github.com/deveronica/cvlab/executor/lib/diskbudget"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/internal/gpu"
 	"github.com/deveronica/cvlab/node/internal/hostnames"
@@ -107,6 +108,10 @@ type Options struct {
 	// Both are for tests.
 	NoCgroups bool
 	ShmDir    string
+
+	// DiskMeter replaces the measurement of free disk space in tests. Supervisors are separate
+	// processes, and always measure the real disk.
+	DiskMeter diskbudget.Meter
 
 	// Machine stands in for the marks of this machine in tests.
 	Machine string

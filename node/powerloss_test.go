@@ -51,7 +51,7 @@ func TestPowerLossAfterTheDataDirectoryIsCreated(t *testing.T) {
 	fixture.Must(t, errors.Join(n.member.State().View().Write(&backup), n.Close()))
 	for name, create := range map[string]func(dir string) error{
 		"install": func(dir string) error { return datadir.Begin(dir, os.Getuid(), os.Getgid()) },
-		"probe":   func(dir string) error { return tryDisk(dir, raftlog.DiskLimits{}) },
+		"probe":   func(dir string) error { return tryDisk(Options{DataDir: dir}) },
 		"restore": func(dir string) error {
 			_, err := repair.Restore(repair.RestoreOptions{DataDir: dir, Name: "m2", Logger: fixture.Quiet()}, &backup)
 			return err

@@ -48,7 +48,7 @@ func (n *Node) Run(ctx context.Context) error {
 	}
 	w := worker.New(worker.Options{
 		Checkpoints: staged, Unfinished: staged.Measure, Saved: n.saves.Saved, Progress: n.charts.Here,
-		Renewals: renew, Fences: n.runner, At: n.o.At,
+		Renewals: renew, Fences: n.runner, At: n.o.At, DiskMeter: n.o.DiskMeter,
 		Cluster: n.member, Processes: n.runner, Records: n.runner, Found: n.found, Orders: orders, BootID: n.boot,
 		Results: n.charts.Final, ErrorTail: n.charts.ErrorTail, LogTail: n.charts.LogTail, GPULoad: n.gpuLoads.Of, KitFailed: n.kit.Retry, Logger: n.o.Logger.With("component", "worker"),
 		GPUFault: n.gpuFault, Crowding: n.crowding, Shortages: n.shortages, Meter: guard, Masked: n.vault.Masked,

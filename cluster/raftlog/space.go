@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/lib/diskbudget"
 )
 
 // Space monitors the free space of the data directory. It keeps space for the log, and a reserve for
@@ -18,6 +19,7 @@ import (
 type Space struct {
 	dir     string
 	limits  DiskLimits
+	meter   diskbudget.Meter
 	reserve *reserve
 	log     *slog.Logger
 	// allocated is the size that the log file had when it last got its blocks in advance.
@@ -32,13 +34,13 @@ type Space struct {
 const DirName = "raft"
 
 // OpenSpace returns the Space of a data directory, and creates as much of its reserve as fits.
-func OpenSpace(dir string, limits DiskLimits, log *slog.Logger) (*Space, error) {
-	u, err := measure(dir)
+func OpenSpace(dir string, limits DiskLimits, meter diskbudget.Meter, log *slog.Logger) (*Space, error) {
+	u, err := measure(meter, dir)
 	if err != nil {
 		return nil, err
 	}
 	limits = limits.withDefaults(u)
-	s := &Space{dir: dir, limits: limits, reserve: newReserve(dir, limits.Reserve), log: log, changed: make(chan struct{})}
+	s := &Space{dir: dir, limits: limits, meter: meter, reserve: newReserve(dir, limits.Reserve), log: log, changed: make(chan struct{})}
 	if err := s.step(); err != nil {
 		log.Warn("could not reserve emergency disk space", "error", err)
 	}
@@ -51,8 +53,8 @@ const startRoom = 1 << 20
 // RoomToStart returns an error if a node has no room to open its data directory. A new node needs
 // room for its reserve. A member uses its reserve, because the others may need its vote to delete
 // files.
-func RoomToStart(dir string, limits DiskLimits, member bool) error {
-	u, err := measure(dir)
+func RoomToStart(dir string, limits DiskLimits, meter diskbudget.Meter, member bool) error {
+	u, err := measure(meter, dir)
 	if err != nil {
 		return err
 	}
@@ -64,7 +66,7 @@ func RoomToStart(dir string, limits DiskLimits, member bool) error {
 	}
 	for freed := member; freed && u.free < want; {
 		if freed, err = r.release(0); err == nil {
-			u, err = measure(dir)
+			u, err = measure(meter, dir)
 		}
 		if err != nil {
 			return err
@@ -93,7 +95,7 @@ func (s *Space) Run(ctx context.Context) error {
 
 func (s *Space) step() error {
 	s.allocateLog()
-	u, err := measure(s.dir)
+	u, err := measure(s.meter, s.dir)
 	if err != nil {
 		return err
 	}

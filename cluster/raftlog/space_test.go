@@ -25,7 +25,7 @@ func smallDisk(t *testing.T) string {
 // filler takes room until only so much is left; its end gives the room back.
 func filler(t *testing.T, dir string, left int64) (end func()) {
 	t.Helper()
-	u, err := measure(dir)
+	u, err := measure(nil, dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,7 +47,7 @@ func filler(t *testing.T, dir string, left int64) (end func()) {
 func TestTheReserveIsGivenUpAndMadeAgain(t *testing.T) {
 	dir := smallDisk(t)
 	limits := DiskLimits{Reserve: 8 * mib, Floor: 16 * mib}
-	s, err := OpenSpace(dir, limits, slog.New(slog.NewTextHandler(t.Output(), nil)))
+	s, err := OpenSpace(dir, limits, nil, slog.New(slog.NewTextHandler(t.Output(), nil)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,7 +61,7 @@ func TestTheReserveIsGivenUpAndMadeAgain(t *testing.T) {
 		}
 	}
 	want("at first", DiskOK, true)
-	if u, err := measure(dir); err != nil || u.free > 56*mib {
+	if u, err := measure(nil, dir); err != nil || u.free > 56*mib {
 		t.Fatalf("the reserve takes no room: %d MiB are free, %v", u.free/mib, err)
 	}
 	end := filler(t, dir, 15*mib)
@@ -74,7 +74,7 @@ func TestTheReserveIsGivenUpAndMadeAgain(t *testing.T) {
 	if left := s.reserve.left(); left != 7*mib {
 		t.Fatalf("%d bytes of the reserve are left; only one portion should be free for others to take", left)
 	}
-	if err := RoomToStart(dir, limits, false); !errors.Is(err, ErrDiskFull) {
+	if err := RoomToStart(dir, limits, nil, false); !errors.Is(err, ErrDiskFull) {
 		t.Errorf("a new node may start on a full disk: %v", err)
 	}
 	for s.Lend() {
@@ -86,20 +86,20 @@ func TestTheReserveIsGivenUpAndMadeAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	endMore := filler(t, filepath.Join(dir, "more"), 0)
-	if err := RoomToStart(dir, limits, true); err != nil {
+	if err := RoomToStart(dir, limits, nil, true); err != nil {
 		t.Errorf("a member does not use its reserve to start: %v", err)
 	}
 	endMore()
 	end()
 	want("emptied again", DiskOK, true)
-	if err := RoomToStart(dir, limits, false); err != nil {
+	if err := RoomToStart(dir, limits, nil, false); err != nil {
 		t.Errorf("a node may not start: %v", err)
 	}
 }
 
 func TestAWriteThatFindsNoRoomGetsTheReserve(t *testing.T) {
 	dir := smallDisk(t)
-	s, err := OpenSpace(dir, DiskLimits{Reserve: 8 * mib, Floor: 16 * mib}, slog.New(slog.NewTextHandler(t.Output(), nil)))
+	s, err := OpenSpace(dir, DiskLimits{Reserve: 8 * mib, Floor: 16 * mib}, nil, slog.New(slog.NewTextHandler(t.Output(), nil)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -132,7 +132,7 @@ func TestAWriteThatFindsNoRoomGetsTheReserve(t *testing.T) {
 
 func TestNoInodesIsNoRoom(t *testing.T) {
 	dir := smallDisk(t)
-	s, err := OpenSpace(dir, DiskLimits{Reserve: 8 * mib, Floor: 16 * mib}, slog.New(slog.NewTextHandler(t.Output(), nil)))
+	s, err := OpenSpace(dir, DiskLimits{Reserve: 8 * mib, Floor: 16 * mib}, nil, slog.New(slog.NewTextHandler(t.Output(), nil)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -149,7 +149,7 @@ func TestNoInodesIsNoRoom(t *testing.T) {
 	if err := s.step(); err != nil || s.State() != DiskLow {
 		t.Errorf("the disk is %s (%v)", s.State(), err)
 	}
-	if err := RoomToStart(dir, DiskLimits{}, false); !errors.Is(err, ErrDiskFull) {
+	if err := RoomToStart(dir, DiskLimits{}, nil, false); !errors.Is(err, ErrDiskFull) {
 		t.Errorf("a node may start: %v", err)
 	}
 }

@@ -6,17 +6,17 @@ import (
 	"os"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/executor/lib/diskbudget"
 )
 
-func measure(dir string) (usage, error) {
-	var st unix.Statfs_t
-	if err := unix.Statfs(dir, &st); err != nil {
+func measure(meter diskbudget.Meter, dir string) (usage, error) {
+	d, err := meter.Measure(dir)
+	if err != nil {
 		return usage{}, fmt.Errorf("measure the disk of %s: %w", dir, err)
 	}
-	block := int64(st.Bsize)
-	// Files is 0 on file systems that do not count inodes.
-	return usage{total: int64(st.Blocks) * block, free: int64(st.Bavail) * block, noFiles: st.Files > 0 && st.Ffree < fewInodes,
-		inMemory: st.Type == unix.TMPFS_MAGIC}, nil
+	noFiles := d.Inodes > 0 && d.FreeInodes < fewInodes
+	return usage{total: d.Total, free: d.Free, noFiles: noFiles, inMemory: d.Type == unix.TMPFS_MAGIC}, nil
 }
 
 // allocate reserves blocks for a whole file. It returns errors.ErrUnsupported if the file system

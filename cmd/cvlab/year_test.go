@@ -227,7 +227,7 @@ func TestALabsYear(t *testing.T) {
 // discards the node's last measurement.
 func (m *machine) leaveRoomForLogs() {
 	m.kill()
-	d, err := diskbudget.New(m.Dir, func(int64) int64 { return 0 }).Disk()
+	d, err := diskbudget.Measure(m.Dir)
 	m.lab.must(errors.Join(err, os.WriteFile(filepath.Join(m.Dir, "filler"), make([]byte, d.Free-13<<20), 0o600)))
 	m.restart()
 }

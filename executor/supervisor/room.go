@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/lib/diskbudget"
 	"github.com/deveronica/cvlab/executor/lib/outlog"
 	"golang.org/x/sys/unix"
 )
@@ -51,9 +52,8 @@ const (
 
 func newOutputRoom(out *os.File, path string, log *slog.Logger) *outputRoom {
 	r := &outputRoom{out: out, path: path, log: log, ahead: mostAhead}
-	var fs unix.Statfs_t
-	if err := unix.Fstatfs(int(out.Fd()), &fs); err == nil {
-		r.ahead = min(r.ahead, int64(fs.Blocks)*fs.Bsize/64)
+	if disk, err := diskbudget.MeasureFile(out); err == nil {
+		r.ahead = min(r.ahead, disk.Total/64)
 	}
 	r.ahead = max(r.ahead/block*block, block)
 	return r
@@ -78,11 +78,11 @@ func (r *outputRoom) run(ctx context.Context) {
 
 // pause is how long the disk cannot become full.
 func (r *outputRoom) pause() time.Duration {
-	var fs unix.Statfs_t
-	if err := unix.Fstatfs(int(r.out.Fd()), &fs); err != nil {
+	disk, err := diskbudget.MeasureFile(r.out)
+	if err != nil {
 		return mostLook
 	}
-	pause := fillTime(float64(fs.Bavail) * float64(fs.Bsize))
+	pause := fillTime(float64(disk.Free))
 	if r.fast {
 		return min(pause, fillTime(maxOutput))
 	}
@@ -93,9 +93,8 @@ func (r *outputRoom) pause() time.Duration {
 // takes much more than a third of the space that it found.
 func (r *outputRoom) tooLarge(size int64) bool {
 	limit := int64(maxOutput)
-	var fs unix.Statfs_t
-	if err := unix.Fstatfs(int(r.out.Fd()), &fs); err == nil {
-		limit = min(limit, int64(fs.Bavail)*fs.Bsize/2)
+	if disk, err := diskbudget.MeasureFile(r.out); err == nil {
+		limit = min(limit, disk.Free/2)
 	}
 	return size-(r.hole.to-r.hole.from) > max(limit, 4*r.ahead)
 }

@@ -16,8 +16,8 @@ const (
 )
 
 // ReserveInodes creates the spare files, unless inodes are short. The node works without them.
-func ReserveInodes(dataDir string) {
-	if d, err := diskbudget.Measure(dataDir); err != nil || !d.FitsFiles(spareInodes) {
+func ReserveInodes(dataDir string, meter diskbudget.Meter) {
+	if d, err := meter.Measure(dataDir); err != nil || !d.FitsFiles(spareInodes) {
 		return
 	}
 	_ = os.Mkdir(filepath.Join(dataDir, spareDir), 0o700)

@@ -12,8 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 	"github.com/deveronica/cvlab/executor/lib/diskbudget"
 	"github.com/deveronica/cvlab/executor/supervisor"
@@ -55,20 +53,18 @@ const littleRoom = 5 << 30
 
 func examineRoom(dataDir string) Finding {
 	f := Finding{Check: "disk"}
-	var st unix.Statfs_t
-	if err := unix.Statfs(datadir.Nearest(dataDir), &st); err != nil {
+	disk, err := diskbudget.Measure(datadir.Nearest(dataDir))
+	if err != nil {
 		f.Detail, f.Fix = fmt.Sprintf("%s: %v", dataDir, err), "choose another directory with --data"
 		return f
 	}
-	free := st.Bavail * uint64(st.Bsize)
-	f.Detail = fmt.Sprintf("%s has %d GiB free", dataDir, free>>30)
-	if kind, fault := datadir.JudgeFilesystem(int64(st.Type)); fault != "" {
+	f.Detail = fmt.Sprintf("%s has %d GiB free", dataDir, disk.Free>>30)
+	if kind, fault := datadir.JudgeFilesystem(disk.Type); fault != "" {
 		f.Detail, f.Fix = fmt.Sprintf("%s is on %s: %s", dataDir, kind, fault), "choose a directory on a local disk with --data"
 		return f
 	}
-	disk, _ := diskbudget.Measure(datadir.Nearest(dataDir)) // it could be measured just now
 	larger, room := disk.Larger()
-	f.OK = free >= littleRoom && disk.FitsFiles(0)
+	f.OK = disk.Free >= littleRoom && disk.FitsFiles(0)
 	move := "choose another disk with --data"
 	if datadir.Begun(dataDir) {
 		move = "move to another disk with sudo cvlab install --move-to"

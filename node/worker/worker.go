@@ -25,6 +25,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs/metrics/printed"
 	"github.com/deveronica/cvlab/cluster/runs/saves"
 	"github.com/deveronica/cvlab/executor"
+	"github.com/deveronica/cvlab/executor/lib/diskbudget"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -120,8 +121,10 @@ type Options struct {
 	// Boottime is the clock of leases; default: CLOCK_BOOTTIME.
 	Boottime func() time.Duration
 	// At is told when an attempt reaches one of the Steps. Tests let the process die there; nil else.
-	At     func(step string)
-	Logger *slog.Logger
+	At func(step string)
+	// DiskMeter may be nil.
+	DiskMeter diskbudget.Meter
+	Logger    *slog.Logger
 }
 
 // Order is one attempt that the leader wants started here, with all that is needed to start it.
@@ -161,7 +164,7 @@ func New(o Options) *Worker {
 	w := &Worker{
 		o: o, logger: o.Logger, replica: r, tasks: tasks, preparer: preparer,
 		checkpoints: checkpoint.NewWatcher(checkpoint.Options{
-			Replica: r, Dirs: preparer.Dirs, Archive: o.Checkpoints, LogPath: logPath, Logger: o.Logger,
+			Replica: r, Dirs: preparer.Dirs, Archive: o.Checkpoints, LogPath: logPath, DiskMeter: o.DiskMeter, Logger: o.Logger,
 		}),
 		leases: &leaseKeeper{
 			tasks: tasks, replica: r, renewals: o.Renewals, fences: o.Fences, orphans: orphans,

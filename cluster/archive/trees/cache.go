@@ -21,6 +21,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
+	"github.com/deveronica/cvlab/executor/lib/diskbudget"
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/executor/lib/proc"
 )
@@ -60,6 +61,8 @@ type Config struct {
 	MakeRoom func(ctx context.Context, tree Summary, need int64) error
 	// MinFree is the disk space that copies leave free.
 	MinFree int64
+	// DiskMeter may be nil.
+	DiskMeter diskbudget.Meter
 	// Modern reports whether all machines can read manifests with modes, holes and hard links. A nil
 	// function means that they can.
 	Modern func() bool

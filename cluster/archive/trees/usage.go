@@ -131,15 +131,14 @@ func (u *TreeUsage) add(ctx context.Context, dir int, name string) error {
 
 // free returns the space that copies may still take. It is negative below Config.MinFree.
 func (c *Cache) free() (int64, error) {
-	var fs unix.Statfs_t
-	err := retry(func() error { return unix.Statfs(c.dir, &fs) })
+	disk, err := c.cfg.DiskMeter.Measure(c.dir)
 	if errors.Is(err, unix.ENOENT) { // the disk was too full to create it
-		err = unix.Statfs(filepath.Dir(c.dir), &fs)
+		disk, err = c.cfg.DiskMeter.Measure(filepath.Dir(c.dir))
 	}
 	if err != nil {
 		return 0, fmt.Errorf("measure the free space of %s: %w", c.dir, err)
 	}
-	return int64(fs.Bavail)*fs.Bsize - c.cfg.MinFree, nil
+	return disk.Free - c.cfg.MinFree, nil
 }
 
 func (c *Cache) checkFree(need int64) error {

@@ -15,8 +15,6 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/executor/lib/chans"
 )
@@ -35,15 +33,6 @@ const (
 	Upload            // the code of a submission
 	uses
 )
-
-// Disk is a measurement of the file system, in bytes.
-type Disk struct {
-	Total, Free int64
-	// Floor is the free space below which the machine accepts no runs.
-	Floor int64
-	// Inodes and FreeInodes count files. They are 0 on a file system without a limit.
-	Inodes, FreeInodes int64
-}
 
 // InodeFloor returns the number of inodes that runs and copies should leave free.
 func (d Disk) InodeFloor() int64 { return min(max(d.Inodes/50, 20_000), 500_000, d.Inodes/8) }
@@ -66,6 +55,7 @@ func (d Disk) Keep(u Use) int64 {
 // Budget is the budget of one file system. It is safe for concurrent use.
 type Budget struct {
 	dir   string
+	meter Meter
 	floor func(total int64) int64
 
 	mu      sync.Mutex
@@ -75,8 +65,11 @@ type Budget struct {
 }
 
 // New returns the budget of the file system that has dir. floor returns the floor for its size.
-func New(dir string, floor func(total int64) int64) *Budget {
-	return &Budget{dir: dir, floor: floor, demands: map[*Demand]int64{}, raised: make(chan struct{})}
+func New(dir string, floor func(total int64) int64) *Budget { return Meter(nil).Budget(dir, floor) }
+
+// Budget is like New for a file system that m measures.
+func (m Meter) Budget(dir string, floor func(total int64) int64) *Budget {
+	return &Budget{dir: dir, meter: m, floor: floor, demands: map[*Demand]int64{}, raised: make(chan struct{})}
 }
 
 // For returns the budget of another directory. That is b, unless the directory is on another disk.
@@ -90,22 +83,19 @@ func (b *Budget) For(dir string) *Budget {
 	}
 	own, _ := device(b.dir)
 	if other, exists := device(dir); exists && other != own {
-		return New(dir, b.floor)
+		return b.meter.Budget(dir, b.floor)
 	}
 	return b
 }
 
 // Disk measures the file system.
 func (b *Budget) Disk() (Disk, error) {
-	var st unix.Statfs_t
-	if err := unix.Statfs(b.dir, &st); err != nil {
+	d, err := b.meter.Measure(b.dir)
+	if err != nil {
 		return Disk{}, fmt.Errorf("measure the disk of %s: %w", b.dir, err)
 	}
-	total := int64(st.Blocks) * st.Bsize
-	return Disk{
-		Total: total, Free: int64(st.Bavail) * st.Bsize, Floor: b.floor(total),
-		Inodes: int64(min(st.Files, 1<<50)), FreeInodes: int64(min(st.Ffree, 1<<50)),
-	}, nil
+	d.Floor = b.floor(d.Total)
+	return d, nil
 }
 
 // Room returns how many more bytes a use may take. If it is negative, the use must give that much

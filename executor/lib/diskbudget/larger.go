@@ -14,9 +14,6 @@ import (
 	"github.com/deveronica/cvlab/fsm/lib/subpath"
 )
 
-// Measure measures the file system that has dir, without a floor.
-func Measure(dir string) (Disk, error) { return New(dir, func(int64) int64 { return 0 }).Disk() }
-
 // Larger returns a place for the data directory on the local disk with the most free space, if that
 // disk is several times larger than d. Otherwise dir is empty.
 func (d Disk) Larger() (dir string, free int64) {

@@ -8,14 +8,16 @@ import (
 	"sync"
 
 	"github.com/shirou/gopsutil/v4/cpu"
-	"github.com/shirou/gopsutil/v4/disk"
 	"github.com/shirou/gopsutil/v4/mem"
+
+	"github.com/deveronica/cvlab/executor/lib/diskbudget"
 )
 
 // host measures the machine. It keeps the CPU times of the measurement before, because the library would keep them in a
 // variable of its own that all monitors of a process share.
 type host struct {
 	dataDir string
+	meter   diskbudget.Meter
 	cores   int
 
 	mu          sync.Mutex
@@ -32,7 +34,7 @@ func (h *host) measure(ctx context.Context) (Host, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.last.Cores = h.cores
-	err := errors.Join(h.measureCPU(ctx), h.measureMemory(ctx), h.measureDisk(ctx))
+	err := errors.Join(h.measureCPU(ctx), h.measureMemory(ctx), h.measureDisk())
 	return h.last, err
 }
 
@@ -76,14 +78,15 @@ func (h *host) measureMemory(ctx context.Context) error {
 	return nil
 }
 
-func (h *host) measureDisk(ctx context.Context) error {
+func (h *host) measureDisk() error {
 	if h.dataDir == "" {
 		return nil
 	}
-	u, err := disk.UsageWithContext(ctx, h.dataDir)
+	disk, err := h.meter.Measure(h.dataDir)
 	if err != nil {
 		return fmt.Errorf("measure disk of %s: %w", h.dataDir, err)
 	}
-	h.last.DiskFree, h.last.DiskTotal = u.Free, u.Total
+	h.last.DiskFree = uint64(disk.Free)
+	h.last.DiskTotal = uint64(disk.Total)
 	return nil
 }

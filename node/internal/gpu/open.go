@@ -9,6 +9,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+
+	"github.com/deveronica/cvlab/executor/lib/diskbudget"
 )
 
 // MaxSimulated is how many GPUs can be pretended at most.
@@ -32,6 +34,8 @@ type Options struct {
 	Exclude Exclusions
 	// DataDir is the directory whose disk is measured; empty measures none.
 	DataDir string
+	// DiskMeter may be nil.
+	DiskMeter diskbudget.Meter
 	// Logger must not be nil.
 	Logger *slog.Logger
 }
@@ -49,6 +53,7 @@ func Open(ctx context.Context, o Options) (*Monitor, error) {
 		return nil, fmt.Errorf("open gpu monitor: %w", err)
 	}
 	m := newMonitor(s, newHost(o.DataDir), log)
+	m.host.meter = o.DiskMeter
 	m.exclude = o.Exclude
 	m.measureHost(ctx)
 	return m, nil

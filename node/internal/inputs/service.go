@@ -44,7 +44,9 @@ type Options struct {
 	Rate int64
 	// Budget is the disk budget of the data directory.
 	Budget *diskbudget.Budget
-	Logger *slog.Logger
+	// DiskMeter may be nil.
+	DiskMeter diskbudget.Meter
+	Logger    *slog.Logger
 }
 
 // maxParallel is the maximum number of concurrent fetches, and of concurrent adoptions.
@@ -81,7 +83,10 @@ func Open(o Options) (*Service, error) {
 		return nil, err
 	}
 	modern := func() bool { return m.view().Version() >= fsm.Version18 }
-	m.cache, err = trees.Open(trees.Config{DataDir: o.DataDir, Account: m.accountOf, MakeRoom: l.space.makeRoom, Modern: modern, MinFree: disk.Keep(diskbudget.Input), Logger: o.Logger})
+	m.cache, err = trees.Open(trees.Config{
+		DataDir: o.DataDir, Account: m.accountOf, MakeRoom: l.space.makeRoom, Modern: modern, Logger: o.Logger,
+		MinFree: disk.Keep(diskbudget.Input), DiskMeter: o.DiskMeter,
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -8,20 +8,15 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
+	"github.com/deveronica/cvlab/executor/lib/diskbudget"
 	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 // shmSpace returns the size of the shared memory file system and how much of it is used. Both are 0
 // if it is missing or has no limit.
 func shmSpace(dir string) (size, used int64) {
-	var st unix.Statfs_t
-	if unix.Statfs(dir, &st) != nil {
-		return 0, 0
-	}
-	block := int64(st.Bsize)
-	return int64(st.Blocks) * block, int64(st.Blocks-st.Bfree) * block
+	shm, _ := diskbudget.Measure(dir) // zero after an error
+	return shm.Total, shm.Total - shm.Free
 }
 
 // maxShmFiles bounds the files that one measurement of an attempt visits.

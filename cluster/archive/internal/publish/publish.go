@@ -20,6 +20,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
+	"github.com/deveronica/cvlab/executor/lib/diskbudget"
 	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/fsm"
 )
@@ -41,6 +42,8 @@ type Publisher struct {
 	// Sum computes the checksum that detects damaged copies: SumSHA256, or Archive.SumContent if
 	// all machines support it.
 	Sum Summed
+	// DiskMeter may be nil.
+	DiskMeter diskbudget.Meter
 }
 
 // unpublished is the directory that holds a checkpoint's hard links until the checkpoint has a
@@ -237,8 +240,7 @@ func (p *Publisher) Discard() error {
 // being copied to another machine stays until the copy finishes.
 func (p *Publisher) DropReplaced(newest, size uint64) error {
 	before := uint64(1)
-	var disk unix.Statfs_t
-	if unix.Statfs(p.Records, &disk) == nil && disk.Bavail*uint64(disk.Bsize) < 2*size {
+	if disk, err := p.DiskMeter.Measure(p.Records); err == nil && uint64(disk.Free) < 2*size {
 		before = 0
 	}
 	var errs []error

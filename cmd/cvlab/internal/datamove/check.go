@@ -14,6 +14,7 @@ import (
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
+	"github.com/deveronica/cvlab/executor/lib/diskbudget"
 	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/node/datadir"
 )
@@ -79,11 +80,11 @@ func (m *Move) checkSpace() (size uint64, err error) {
 		}
 		return nil
 	})
-	var disk unix.Statfs_t
-	if err = errors.Join(err, unix.Statfs(datadir.Nearest(m.To), &disk)); err != nil {
+	disk, diskErr := diskbudget.Measure(datadir.Nearest(m.To))
+	if err = errors.Join(err, diskErr); err != nil {
 		return 0, fmt.Errorf("measure %s: %w", m.From, err)
 	}
-	if free := disk.Bavail * uint64(disk.Bsize); free < size {
+	if free := uint64(disk.Free); free < size {
 		return 0, fmt.Errorf("%s holds %s, but only %s is free for %s%s", m.From, term.Size(size), term.Size(free), m.To, choose)
 	}
 	return size, nil

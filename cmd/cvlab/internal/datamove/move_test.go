@@ -314,7 +314,7 @@ func TestPowerLossAfterACopy(t *testing.T) {
 func TestMoveWithoutFreeInodes(t *testing.T) {
 	top, to := disk(t, "8m,nr_inodes=200"), tempDir(t)+"/cvlab"
 	from := usersNode(t, top+"/home")
-	datadir.ReserveInodes(from)
+	datadir.ReserveInodes(from, nil)
 	exhaust := func() {
 		for i := 0; os.WriteFile(fmt.Sprint(top, "/", i), nil, 0o600) == nil; {
 			i++

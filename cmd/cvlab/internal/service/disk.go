@@ -25,9 +25,10 @@ func offerLargerDisk(ctx context.Context, env *cli.Env, f *installFlags, i *inst
 	if _, named := env.DataDir(s); err != nil || named || i.began || !term.IsTerminal(env.Stderr) {
 		return i, err
 	}
-	disk, err := diskbudget.Measure(datadir.Nearest(i.dir))
+	nearest := datadir.Nearest(i.dir)
+	disk, err := diskbudget.Measure(nearest)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("measure the disk of %s: %w", nearest, err)
 	}
 	dir, free := disk.Larger()
 	isUsable := dir != "" && !fsutil.Exists(dir) && unix.Access(filepath.Dir(dir), unix.W_OK) == nil

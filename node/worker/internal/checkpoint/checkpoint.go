@@ -18,6 +18,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/executor/lib/chans"
+	"github.com/deveronica/cvlab/executor/lib/diskbudget"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/worker/internal/replica"
@@ -61,6 +62,8 @@ type Options struct {
 	// LogPath returns the path of an attempt's output. Manifests are stored in the same directory.
 	LogPath func(token string) string
 	Logger  *slog.Logger
+
+	DiskMeter diskbudget.Meter // may be nil
 }
 
 // Watcher publishes the checkpoints of all attempts on one machine.
@@ -329,7 +332,7 @@ func (p *publisher) complain(ctx context.Context, what string, why error) {
 
 // kept has the checkpoints that an attempt publishes.
 func (w *Watcher) kept(token fsm.Token) archive.Publisher {
-	return archive.Publisher{Records: filepath.Dir(w.o.LogPath(token.String())), Turn: w.TakeTurn}
+	return archive.Publisher{Records: filepath.Dir(w.o.LogPath(token.String())), Turn: w.TakeTurn, DiskMeter: w.o.DiskMeter}
 }
 
 // DropEnded lets go of the checkpoints that an ended attempt need not keep any more.
