@@ -10,6 +10,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/cluster/raftlog"
 	"github.com/deveronica/cvlab/executor/lib/diskbudget"
+	"github.com/deveronica/cvlab/executor/lib/passes"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 )
@@ -36,8 +37,9 @@ type Options struct {
 	Finishing []fsm.Token
 	// Disk bounds what the member keeps of the data directory's file system for a time when others have filled it.
 	Disk raftlog.DiskLimits
-	// DiskMeter may be nil.
+	// DiskMeter and Passes are nil outside tests.
 	DiskMeter diskbudget.Meter
+	Passes    *passes.Control
 	// DiskOf reads a node's word on its disk out of what it gave to SendHealth or PublishHealth; nil means that nobody says any.
 	DiskOf func(payload []byte) raftlog.DiskState
 	// DiskAdviceOf reads the cause and the remedy of a short disk from the same payload. It may be nil.

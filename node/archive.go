@@ -34,6 +34,7 @@ func (n *Node) openArchive(context.Context) error {
 		Classifier: saves.Classifier{}, Observe: n.saves.Observe, HoldsMetrics: formats.Holds,
 		CopyWithin: func(run runs.Ref) time.Duration { return copyWithin(n.member.State().View(), run) },
 		Copies:     n.o.MirrorCopies, Rate: n.o.MirrorRate, Size: n.o.ArchiveSize, Budget: n.budget, Lend: n.member.LendReserve, Code: n.neededCode,
+		Passes: n.o.Passes,
 	})
 	if err != nil {
 		return err

@@ -269,7 +269,7 @@ func (n *Node) openCluster(ctx context.Context) error {
 		Dir: n.o.DataDir, Identity: n.id, Mesh: n.mesh, Peers: n.peerList, GossipAddr: n.o.Gossip, Advertise: n.o.Advertise,
 		Self: n.self, Disk: n.o.Disk, DiskOf: health.DiskOf, DiskAdviceOf: health.DiskAdviceOf, UnavailableOf: health.UnavailableOf, Health: n.word, Logger: n.o.Logger, At: n.o.At, Clock: n.o.Clock,
 		Tuning: cluster.Tuning{Gossip: membership.GossipTuning{ForgetDead: n.o.Forget}}, Finishing: worker.Interrupted(n.found, n.boot),
-		DiskMeter: n.o.DiskMeter,
+		DiskMeter: n.o.DiskMeter, Passes: n.o.Passes,
 	}
 	if n.o.Join == "" {
 		o.Found = &cluster.Founding{Name: n.o.ClusterName, Accounts: n.o.Accounts}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/raftlog"
 	"github.com/deveronica/cvlab/executor/lib/diskbudget"
+	"github.com/deveronica/cvlab/executor/lib/passes"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/internal/gpu"
 	"github.com/deveronica/cvlab/node/internal/hostnames"
@@ -112,6 +113,8 @@ type Options struct {
 	// DiskMeter replaces the measurement of free disk space in tests. Supervisors are separate
 	// processes, and always measure the real disk.
 	DiskMeter diskbudget.Meter
+	// Passes lets tests hold and await background loops.
+	Passes *passes.Control
 
 	// Machine stands in for the marks of this machine in tests.
 	Machine string

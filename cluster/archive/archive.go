@@ -36,6 +36,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/executor/lib/diskbudget"
+	"github.com/deveronica/cvlab/executor/lib/passes"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -92,6 +93,8 @@ type Options struct {
 	Deleted func(runs.Ref) fsm.DeletedFiles
 	// Patience is how long a machine may be away before others take its part; default: half an hour.
 	Patience time.Duration
+	// Passes is nil outside tests.
+	Passes *passes.Control
 }
 
 // Archive is the archive of one machine. All methods are safe for concurrent use.
@@ -147,7 +150,7 @@ func open(o Options) (*Archive, error) {
 	files := &rundir.Files{RunsDir: o.RunsDir, Records: o.Records, Self: o.Self, Classifier: o.Classifier, HoldsMetrics: o.HoldsMetrics}
 	a.catalog, err = catalog.Open(catalog.Config{
 		Dir: o.Dir, Self: o.Self, Store: s, Files: files, Classifier: o.Classifier, Logger: o.Logger,
-		Status: o.status, Deleted: o.Deleted,
+		Status: o.status, Deleted: o.Deleted, Passes: o.Passes,
 		IsRunDeleted: func(run runs.Ref) bool { return a.topo.Deleted(run) },
 	})
 	if err != nil {
@@ -172,7 +175,7 @@ func open(o Options) (*Archive, error) {
 	a.restorer = &restore.Restorer{Surveyor: surveyor, Archiver: archiver, Reader: a.reader, Transport: out}
 	a.service = &replicate.Service{
 		Reconciler: &replicate.Reconciler{Surveyor: surveyor, Archiver: archiver, Transport: out, Logger: o.Logger},
-		Queue:      queue, Trees: a.trees, Patience: patience,
+		Queue:      queue, Trees: a.trees, Patience: patience, Passes: o.Passes,
 	}
 	a.server = &server.Server{
 		Surveyor: surveyor, Who: o.Who, Store: s, Trees: a.trees,

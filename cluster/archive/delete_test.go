@@ -16,6 +16,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 	"github.com/deveronica/cvlab/cluster/archive/internal/transfer"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/lib/passes"
 )
 
 func (l *lab) delete(knows ...*machine) {
@@ -88,6 +89,9 @@ func TestDeletedFilesStayDeleted(t *testing.T) {
 	})
 
 	away.start()
+	for _, m := range []*machine{away, a, b} {
+		m.awaitPass(passes.ArchiveRepair)
+	}
 	if err := away.send(t.Context(), away.best(a.run, snapshot.Final), "b"); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("a copy is taken back: %v", err)
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/deveronica/cvlab/executor/lib/passes"
 	"github.com/deveronica/cvlab/executor/testlib/needs"
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/peer"
@@ -96,16 +97,15 @@ func TestFlippedBitsInACopyAreHealed(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	m.stop() // or it may heal the copy before it is read
+	keeper.hold(passes.ArchiveScrub) // or the copy may be healed before it is read
 	keeper.start()
-	if err := keeper.copied(m.run, "model.bin", weights); !errors.Is(err, store.ErrDamaged) && !errors.Is(err, store.ErrMissing) && !errors.Is(err, peer.ErrAbsent) {
+	if err := keeper.copied(m.run, "model.bin", weights); !errors.Is(err, store.ErrDamaged) {
 		t.Errorf("a damaged copy was read: %v", err)
 	}
-	m.start()
 	if got := keeper.read(t, m.run, "model.bin"); got != weights {
 		t.Error("the run's own machine was not asked")
 	}
-	must(t, keeper.catalog.Update(m.run.Experiment, nil, nil))
+	keeper.awaitPass(passes.ArchiveScrub)
 	until(t, "the copy again", func() error { return keeper.copied(m.run, "model.bin", weights) })
 }
 
@@ -174,7 +174,7 @@ func TestFullArchiveGivesUpOldCheckpoints(t *testing.T) {
 		t.Error("what was given up is not read from the run's own machine")
 	}
 	m.stop()
-	evictAll(t, keeper)
+	evictAll(keeper)
 	if err := keeper.copied(m.run, "ckpt/5.pt", newest); err != nil {
 		t.Errorf("the only copy was given up: %v", err)
 	}

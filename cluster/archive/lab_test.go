@@ -21,6 +21,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/cluster/runs/saves"
+	"github.com/deveronica/cvlab/executor/lib/passes"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -74,6 +75,7 @@ type machine struct {
 	end     context.CancelFunc // nil while it is off
 	running sync.WaitGroup
 	change  func(*Options)
+	passes  passes.Control
 }
 
 func newLab(t testing.TB, n int, change func(*Options)) *lab {
@@ -94,6 +96,7 @@ func (m *machine) options() Options {
 	o := Options{
 		Dir: filepath.Join(m.dir, "archive"), RunsDir: filepath.Join(m.dir, "runs"), Self: m.id, Classifier: saves.Classifier{}, Logger: slog.New(slog.DiscardHandler),
 		Records: func(token string) string { return filepath.Join(m.dir, "attempts", token) },
+		Passes:  &m.passes,
 	}
 	if m.lab != nil {
 		o.Cluster, o.Patience, o.Who = view{m}, 3*time.Second, func(c net.Conn) string { return c.(*named).who }
@@ -136,6 +139,27 @@ func (m *machine) stop() {
 	if err := m.Close(); err != nil {
 		m.lab.t.Errorf("close the archive of %s: %v", m.id, err)
 	}
+}
+
+// awaitPass triggers a pass of a background loop, and waits for its end.
+func (m *machine) awaitPass(loop passes.Loop) {
+	m.lab.t.Helper()
+	ctx, cancel := context.WithTimeout(m.lab.t.Context(), patience)
+	defer cancel()
+	if err := m.passes.Await(ctx, loop); err != nil {
+		m.lab.t.Fatalf("wait for a pass of %q on %s: %v", loop, m.id, err)
+	}
+}
+
+// hold lets a background loop make only the passes that awaitPass asks for, until release is called.
+func (m *machine) hold(loop passes.Loop) (release func()) {
+	m.lab.t.Helper()
+	ctx, cancel := context.WithTimeout(m.lab.t.Context(), patience)
+	defer cancel()
+	if err := m.passes.Hold(ctx, loop); err != nil {
+		m.lab.t.Fatalf("hold %q on %s: %v", loop, m.id, err)
+	}
+	return func() { m.passes.Release(loop) }
 }
 
 // view is the cluster as a machine sees it.
@@ -234,10 +258,13 @@ func (l *lab) remove(id string) {
 	l.gone[id] = true
 }
 
-// until waits for a condition, for as long as a loaded machine may need.
+// patience is how long a loaded machine may need for anything.
+const patience = time.Minute
+
+// until waits for a condition.
 func until(t testing.TB, what string, holds func() error) {
 	t.Helper()
-	deadline := time.Now().Add(60 * time.Second)
+	deadline := time.Now().Add(patience)
 	for {
 		err := holds()
 		if err == nil {
@@ -434,6 +461,9 @@ func TestJoinedMachinesTakeTheirPart(t *testing.T) {
 	l.mu.Lock()
 	clear(l.gone)
 	l.mu.Unlock()
+	for _, other := range l.machines { // or the absence of a copy would prove nothing
+		other.awaitPass(passes.ArchiveRepair)
+	}
 	to := []string{"b", peer.Prefer(m.run.Experiment, late)[0]}
 	for id, other := range l.machines {
 		if id == "a" {

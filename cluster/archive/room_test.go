@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"sync/atomic"
@@ -14,39 +12,25 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/catalog"
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
+	"github.com/deveronica/cvlab/executor/lib/passes"
 )
 
-// fullLog notes the warning that ends an eviction which has not freed enough.
-type fullLog struct{ seen atomic.Bool }
-
-func (l *fullLog) Write(line []byte) (int, error) {
-	if bytes.Contains(line, []byte("the archive is full")) {
-		l.seen.Store(true)
-	}
-	return len(line), nil
-}
-
-// evictAll restarts machines without any room, and waits until they have evicted all that they may.
-func evictAll(t *testing.T, machines ...*machine) {
-	t.Helper()
-	logs := make([]fullLog, len(machines))
+// evictAll restarts machines without any room, and waits for a pass of their eviction.
+func evictAll(machines ...*machine) {
 	for _, m := range machines {
 		m.stop()
 	}
-	for i, m := range machines {
+	for _, m := range machines {
+		release := m.hold(passes.ArchiveRepair) // its locks would make the eviction give up early
+		defer release()
 		change, tight := m.change, m.options()
-		tight.Size, tight.Logger = 1, slog.New(slog.NewTextHandler(io.MultiWriter(&logs[i], t.Output()), nil))
+		tight.Size = 1
 		m.change = func(o *Options) { *o = tight }
 		m.start()
 		m.change = change
 	}
-	for i, m := range machines {
-		until(t, "the eviction on "+m.id, func() error {
-			if !logs[i].seen.Load() {
-				return errors.New("it has not ended")
-			}
-			return nil
-		})
+	for _, m := range machines {
+		m.awaitPass(passes.ArchiveSpace)
 	}
 }
 
@@ -75,7 +59,7 @@ func TestFullArchiveGivesUpOldRuns(t *testing.T) {
 		return nil
 	})
 	m.stop()
-	evictAll(t, keeper)
+	evictAll(keeper)
 	for name, text := range want {
 		if err := keeper.copied(m.run, name, text); err != nil {
 			t.Fatalf("the only copy was given up: %v", err)
@@ -125,7 +109,7 @@ func TestUnneededCodeIsGivenUp(t *testing.T) {
 	}
 	needed.Store(&map[Digest]bool{used: true})
 	caughtUp.Store(true)
-	evictAll(t, m)
+	evictAll(m)
 	for d, stays := range map[Digest]bool{used: true, old: false, fresh: true} {
 		if _, err := os.Stat(m.treePath(d)); (err == nil) != stays {
 			t.Errorf("%s: %v, want it to stay: %v", d, err, stays)
@@ -156,7 +140,7 @@ func TestTwoKeepersDoNotRelyOnEachOther(t *testing.T) {
 		until(t, "the copy on "+id, func() error { return keeper.copied(m.run, "model.bin", "weights") })
 	}
 	b, c := l.machines["b"], l.machines["c"]
-	evictAll(t, b, c)
+	evictAll(b, c)
 	until(t, "exactly one copy", func() error {
 		onB, onC := b.copied(m.run, "model.bin", "weights"), c.copied(m.run, "model.bin", "weights")
 		if (onB == nil) == (onC == nil) {

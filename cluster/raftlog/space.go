@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/executor/lib/diskbudget"
+	"github.com/deveronica/cvlab/executor/lib/passes"
 )
 
 // Space monitors the free space of the data directory. It keeps space for the log, and a reserve for
@@ -83,12 +83,11 @@ func RoomToStart(dir string, limits DiskLimits, meter diskbudget.Meter, member b
 
 // Run measures until ctx ends. It never ends the node: a disk that cannot be measured may still take writes, and one
 // that does not is noticed where they are made.
-func (s *Space) Run(ctx context.Context) error {
-	for ctx.Err() == nil {
+func (s *Space) Run(ctx context.Context, control *passes.Control) error {
+	for pause := time.Duration(0); control.Sleep(ctx, passes.DiskState, pause) == nil; pause = time.Second {
 		if err := s.step(); err != nil {
 			s.log.Warn("monitor the disk", "error", err)
 		}
-		_ = backoff.Sleep(ctx, time.Second)
 	}
 	return nil
 }

@@ -28,10 +28,12 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/lib/passes"
 	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/executor/lib/rmtree"
 	"github.com/deveronica/cvlab/executor/supervisor"
@@ -67,6 +69,7 @@ type Node struct {
 	o    node.Options
 	node *node.Node
 	id   string
+	free atomic.Pointer[int64] // see SetFreeSpace; nil for the real figure
 
 	end     context.CancelFunc // nil while it does not run
 	running sync.WaitGroup
@@ -82,10 +85,11 @@ func Start(t testing.TB, n int, change ...func(i int, o *node.Options)) *Lab {
 		dir := t.TempDir()
 		// Copies of datasets are read-only. TempDir's own cleanup reports what remains.
 		t.Cleanup(func() { _ = rmtree.Remove(dir) })
+		m := &Node{t: t}
 		o := node.Options{
 			DataDir: filepath.Join(dir, "data"), Name: fmt.Sprintf("m%d", i+1), ClusterName: "lab", Accounts: fsm.AccountOfNode, Advertise: "127.0.0.1",
 			HTTP: "127.0.0.1:0", Mesh: "127.0.0.1:0", Gossip: "127.0.0.1:0", SimulatedGPUs: 1, CPUSlots: 2,
-			Supervisor: []string{proc.Executable, "supervise"}, Version: "test",
+			Supervisor: []string{proc.Executable, "supervise"}, Version: "test", DiskMeter: m.measureDisk, Passes: &passes.Control{},
 			Logger: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelInfo})).With("machine", i+1),
 		}
 		for _, c := range change {
@@ -95,7 +99,7 @@ func Start(t testing.TB, n int, change ...func(i int, o *node.Options)) *Lab {
 			w := l.Nodes[0].welcome()
 			o.Join, o.JoinToken = w.Mesh, w.JoinToken
 		}
-		m := &Node{t: t, o: o}
+		m.o = o
 		l.Nodes = append(l.Nodes, m)
 		t.Cleanup(m.cleanup)
 		m.Start()
@@ -230,6 +234,9 @@ func (m *Node) Name() string { return m.o.Name }
 
 // DataDir is where the node keeps everything.
 func (m *Node) DataDir() string { return m.o.DataDir }
+
+// URL is the address of the node's API.
+func (m *Node) URL() string { return m.node.URL() }
 
 // Client speaks to this node as a program of its own machine does.
 func (m *Node) Client() *client.Client {

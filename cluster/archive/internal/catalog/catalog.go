@@ -22,6 +22,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
+	"github.com/deveronica/cvlab/executor/lib/passes"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -54,6 +55,8 @@ type Config struct {
 
 	// IsRunDeleted reports whether all files of a run were deleted. It may be nil.
 	IsRunDeleted func(runs.Ref) bool
+	// Passes is nil outside tests.
+	Passes *passes.Control
 }
 
 // Catalog is safe for concurrent use.

@@ -15,7 +15,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive/internal/snapshot"
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
-	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/lib/passes"
 )
 
 // Verify reads some content from one of the given places, and reports whether it is intact and
@@ -142,7 +142,7 @@ const (
 func (c *Catalog) Run(ctx context.Context) error {
 	pack, scrubbed := uint32(0), time.Time{}
 	lost, suspect := int64(0), c.Store.Cut()
-	for ; ctx.Err() == nil; _ = backoff.Sleep(ctx, syncEvery) {
+	for pause := time.Duration(0); c.Passes.Sleep(ctx, passes.ArchiveScrub, pause) == nil; pause = syncEvery {
 		err := c.Store.Sync()
 		if time.Since(scrubbed) >= scrubEvery {
 			next, serr := c.Store.Scrub(pack)

@@ -11,6 +11,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive/internal/peer"
 	"github.com/deveronica/cvlab/cluster/archive/internal/plan"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/lib/passes"
 )
 
 // FullWarning tells administrators that the archive accepts nothing.
@@ -19,7 +20,9 @@ const FullWarning = "the archive is full, so files from other machines are not r
 // keepSpace prunes the store, and evicts copies while the archive exceeds its budget.
 func (s *Service) keepSpace(ctx context.Context) error {
 	var before plan.Room
-	for ctx.Err() == nil {
+	var pause time.Duration
+	awaitDemand := func(ctx context.Context) { s.Space.Budget.Await(ctx, pause) }
+	for s.Passes.Pause(ctx, passes.ArchiveSpace, awaitDemand) == nil {
 		begun := time.Now()
 		excess, err := s.makeRoom(ctx, before[plan.Bulk] > 0)
 		if err != nil && ctx.Err() == nil && !errors.Is(err, peer.ErrBusy) {
@@ -29,11 +32,10 @@ func (s *Service) keepSpace(ctx context.Context) error {
 			s.Logger.Warn(FullWarning)
 		}
 		before = excess
-		pause := max(catalog.MeasureEvery, min(5*time.Since(begun), time.Minute))
+		pause = max(catalog.MeasureEvery, min(5*time.Since(begun), time.Minute))
 		if errors.Is(err, peer.ErrBusy) {
 			pause = rand.N(pause) // another machine evicts the same experiment
 		}
-		s.Space.Budget.Await(ctx, pause)
 	}
 	return nil
 }

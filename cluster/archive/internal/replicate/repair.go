@@ -5,12 +5,13 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/catalog"
 	"github.com/deveronica/cvlab/cluster/archive/internal/peer"
 	"github.com/deveronica/cvlab/cluster/archive/internal/plan"
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
-	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/lib/passes"
 )
 
 const (
@@ -32,7 +33,8 @@ type settled struct {
 func (s *Service) repair(ctx context.Context) error {
 	done, turn, skip := map[uint64]settled{}, 0, 0
 	var machines string
-	for rounds := 0; ctx.Err() == nil; _ = backoff.Sleep(ctx, s.Patience/60) {
+	var rounds int
+	for pause := time.Duration(0); s.Passes.Sleep(ctx, passes.ArchiveRepair, pause) == nil; pause = s.Patience / 60 {
 		present, awake := s.Topo.Machines()
 		skip--
 		if skip >= 0 && machines == fmt.Sprint(present, awake) {

@@ -12,6 +12,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive/internal/catalog"
 	"github.com/deveronica/cvlab/cluster/archive/internal/code"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/lib/passes"
 )
 
 // Service runs the loops that keep this machine's copies in order.
@@ -21,6 +22,8 @@ type Service struct {
 	Trees *code.Trees
 	// Patience is how long a machine may be away before its copies are made again.
 	Patience time.Duration
+	// Passes is nil outside tests.
+	Passes *passes.Control
 
 	checked atomic.Uint64 // the log index up to which Unchecked has registered runs
 }
