@@ -32,6 +32,9 @@ import (
 // patience is how long a test waits for what must come; CI is slow.
 const patience = 20 * time.Second
 
+// scriptPatience is shorter, so that a script can say what it has waited for.
+const scriptPatience = patience - 2*time.Second
+
 // The tests share two browsers, each started on first use. Debian's headless shell has the same
 // engine as Chromium and needs less CPU time, but it has no windows, so no tab is ever hidden.
 var (
@@ -115,6 +118,8 @@ type tab struct {
 	lab *lab
 	// firefox is nil in Chromium.
 	firefox *firefox
+	// hurried is set during hurry.
+	hurried bool
 
 	mu      sync.Mutex
 	console []string
@@ -223,14 +228,16 @@ func (x *tab) quiet() {
 	}
 }
 
-// ready waits until the page knows who is signed in, if anyone. Until then, it refuses all changes.
+// ready waits until the web UI has loaded and settled.
 func (x *tab) ready() {
 	x.t.Helper()
-	x.until(`document.querySelector("header.top h1") && document.querySelector(".rail .you, .banner a[href='/login']")`)
+	x.see("header.top h1")
+	x.settle()
 }
 
 func (x *tab) goTo(path string) {
 	x.t.Helper()
+	x.settle() // leaving earlier could abort a change
 	x.steps(chromedp.Navigate(x.lab.url + path))
 	x.ready()
 }
@@ -238,6 +245,7 @@ func (x *tab) goTo(path string) {
 // reload loads the page again, and keeps its entry in the history.
 func (x *tab) reload() {
 	x.t.Helper()
+	x.settle()
 	x.steps(chromedp.Reload())
 	x.ready()
 }
@@ -288,21 +296,34 @@ func (x *tab) until(condition string) {
 		const end = performance.now() + %d;
 		const look = async () => { let ok = false; try { ok = !!(await (%s)) } catch {} ; ok ? done(true) : performance.now() > end ? done(false) : setTimeout(look, 15) };
 		look();
-	})`, (patience - 2*time.Second).Milliseconds(), condition)
+	})`, scriptPatience.Milliseconds(), condition)
+	if !evalAcrossDocuments[bool](x, script) {
+		x.t.Fatalf("never became true: %s\nthe page says: %s", condition, x.summary())
+	}
+}
+
+// evalAcrossDocuments is like eval, but starts the script again if it fails with its document.
+func evalAcrossDocuments[T any](x *tab, script string) T {
+	x.t.Helper()
 	ctx, cancel := context.WithTimeout(x.ctx, patience)
 	defer cancel()
-	holds, err := evaluate[bool](ctx, x, script)
-	for again := time.Tick(20 * time.Millisecond); err != nil; { // a script fails with its document
+	for again := time.Tick(20 * time.Millisecond); ; {
+		v, err := evaluate[T](ctx, x, script)
+		if err == nil {
+			return v
+		}
 		select {
 		case <-ctx.Done():
-			x.t.Fatalf("%s: %v", clip(condition), err)
+			x.t.Fatalf("%s: %v", script, err)
 		case <-again:
-			holds, err = evaluate[bool](ctx, x, script)
 		}
 	}
-	if !holds {
-		x.t.Fatalf("never became true: %s\nthe page says: %s", condition, clip(eval[string](x, `(document.querySelector("dialog[open]") ?? document.querySelector("main") ?? document.body).innerText.replace(/\s+/g, " ")`)))
-	}
+}
+
+// summary returns the beginning of the text that the page shows.
+func (x *tab) summary() string {
+	x.t.Helper()
+	return clip(eval[string](x, `(document.querySelector("dialog[open]") ?? document.querySelector("main") ?? document.body).innerText.replace(/\s+/g, " ")`))
 }
 
 // see waits until an element is there.
@@ -321,40 +342,11 @@ func (x *tab) read(text string, within ...string) {
 	x.until(fmt.Sprintf("[...document.querySelectorAll(%s)].some((e) => e.checkVisibility() && e.innerText.replace(/\\s+/g, ' ').includes(%s))", quoted(where), quoted(text)))
 }
 
-// click clicks with the mouse on the first visible element of a selector; with a text, on the first that has it.
-func (x *tab) click(selector string, text ...string) {
-	x.t.Helper()
-	find := fmt.Sprintf("[...document.querySelectorAll(%s)].find((e) => e.checkVisibility() && e.innerText.includes(%s))", quoted(selector), quoted(strings.Join(text, "")))
-	x.until(find)
-	// As a person does, it aims at what stands still and is not covered.
-	at := eval[[]float64](x, fmt.Sprintf(`new Promise((done) => {
-		const end = performance.now() + %d;
-		let before = "";
-		const look = () => {
-			const e = %s;
-			e?.scrollIntoView({ block: "nearest" });
-			const r = e?.getBoundingClientRect();
-			const at = r ? [r.x + r.width / 2, r.y + r.height / 2] : [];
-			const top = r && document.elementFromPoint(...at);
-			if (top && at.join() === before && (e.contains(top) || top.contains(e)) || performance.now() > end) return done(at);
-			before = at.join();
-			requestAnimationFrame(look);
-		};
-		look();
-	})`, (patience-2*time.Second).Milliseconds(), find))
-	if len(at) != 2 {
-		x.t.Fatalf("%s %q went away before it could be clicked", selector, text)
-	}
-	if x.firefox != nil {
-		x.do(func(ctx context.Context) error { return x.firefox.click(ctx, at[0], at[1]) })
-		return
-	}
-	x.steps(chromedp.MouseClickXY(at[0], at[1]))
-}
-
-// press presses keys one after another, such as "j", "Enter" or "Alt+ArrowUp".
+// press presses keys one after another, such as "j", "Enter" or "Alt+ArrowUp". The page
+// settles before the first, but not between them.
 func (x *tab) press(keys ...string) {
 	x.t.Helper()
+	x.settle()
 	names := map[string]string{"Enter": kb.Enter, "Escape": kb.Escape, "Tab": kb.Tab, "ArrowDown": kb.ArrowDown, "ArrowUp": kb.ArrowUp, "ArrowLeft": kb.ArrowLeft, "ArrowRight": kb.ArrowRight, "End": kb.End, "Home": kb.Home, "Delete": kb.Delete, "Space": " "}
 	for _, key := range keys {
 		var options []chromedp.KeyOption
@@ -370,14 +362,6 @@ func (x *tab) press(keys ...string) {
 		key = names[key]
 		x.steps(chromedp.KeyEvent(key, options...))
 	}
-}
-
-// undo presses Ctrl+Z once it applies to the toast with this text. The page can show a change before
-// the response that offers to undo it has arrived.
-func (x *tab) undo(text string) {
-	x.t.Helper()
-	x.read(text, ".toast:has(button[title='Ctrl+Z'])")
-	x.press("Ctrl+z")
 }
 
 // tap presses the key of one character as a keyboard does: a page that takes the key for itself keeps the character out of its fields.
@@ -403,6 +387,7 @@ func (x *tab) tap(key string, options []chromedp.KeyOption) {
 // write types text into what has the focus.
 func (x *tab) write(text string) {
 	x.t.Helper()
+	x.settle()
 	if x.firefox != nil {
 		x.do(func(ctx context.Context) error { return x.firefox.write(ctx, text) })
 		return
@@ -416,12 +401,6 @@ func (x *tab) size(width, height int64) {
 	x.steps(chromedp.EmulateViewport(width, height))
 	x.until(fmt.Sprintf("innerWidth === %d", width))
 	x.settle()
-}
-
-// settle waits until the page has drawn what it knows, so that a place that is measured next is the one a person sees.
-func (x *tab) settle() {
-	x.t.Helper()
-	eval[bool](x, `new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(() => done(true))))`)
 }
 
 func quoted(s string) string {

@@ -75,10 +75,10 @@ func TestCluster(t *testing.T) {
 		x.goTo(clusterPage)
 		x.until(`[...document.querySelectorAll(".machine")].filter((e) => e.innerText.includes("Drained")).map((e) => e.ariaLabel).join() === "gpu-1"`)
 		x.click("[aria-label='gpu-1'] header button", "Resume")
-		x.read("Resumed scheduling on gpu-1", ".toasts") // a later toast would be the one to undo
 		x.click("[aria-label='gpu-3'] header button", "Drain")
 		x.read("Drained: not accepting new runs", "[aria-label='gpu-3']")
-		x.undo("Drained gpu-3: no new runs")
+		x.read("Drained gpu-3: no new runs", ".toasts")
+		x.press("Ctrl+z")
 		x.until(`!document.querySelector("[aria-label='gpu-3']").innerText.includes("Drained")`)
 	})
 	t.Run("a machine that is not heard says since when, and what becomes of its experiments", func(t *testing.T) {

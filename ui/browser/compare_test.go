@@ -185,7 +185,7 @@ func TestChartSettingsSurvive(t *testing.T) {
 	x.until(`document.querySelector(".plot .u-over").dataset.from > 100`)
 	zoom := eval[string](x, same)
 
-	x.steps(chromedp.Reload())
+	x.reload()
 	x.until(`document.querySelector(".plot .u-over")?.dataset.lines === "2"`)
 	x.until(`document.querySelector('.flips [aria-pressed="true"]').innerText === "Log Y" && document.querySelector('input[type="range"]').value > 25`)
 	if got := eval[string](x, same); got != zoom {
@@ -259,7 +259,7 @@ func TestProjects(t *testing.T) {
 	x.click(`.sieve input[type="search"]`)
 	x.write("lr=0.0003 val_acc>0.5")
 	x.until(`document.querySelectorAll("tbody tr:not(.gap)").length === 8`)
-	x.steps(chromedp.Reload())
+	x.reload()
 	x.until(`document.querySelectorAll("tbody tr:not(.gap)").length === 8`)
 
 	// Marking a part of an axis leaves the other runs out of the table.

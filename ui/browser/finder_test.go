@@ -26,7 +26,7 @@ func TestCtrlKFindsEverything(t *testing.T) {
 		{"sweep seeds", fmt.Sprint("/projects/vit-small?sweep=", nightSweep)}, {"meeting", "/reports/1"}, {"timeline", "/timeline"}, {"new exp", "/execute"},
 	} {
 		find(c[0])
-		x.press("Enter")
+		x.hurry(func() { x.press("Enter") })
 		x.until(fmt.Sprintf(`location.pathname + location.search === %q`, c[1]))
 	}
 

@@ -69,13 +69,13 @@ func TestNotesAreSavedAsOneTypes(t *testing.T) {
 
 	// Leaving immediately, by link or by reload, loses no input.
 	x.write(" is")
-	x.click(".tabs a", "Log")
+	x.hurry(func() { x.click(".tabs a", "Log") })
 	stored("paper,keep|warm-up is")
 	x.press("1")
 	x.read("Tags and notes", ".words")
 	x.click(".words textarea")
 	x.write(" short")
-	x.goTo(fmt.Sprintf("/runs/%d?tab=config", id))
+	x.hurry(func() { x.goTo(fmt.Sprintf("/runs/%d?tab=config", id)) })
 	stored("paper,keep|warm-up is short")
 
 	// A concurrent edit by another user is not overwritten.

@@ -25,6 +25,7 @@ func (x *tab) alt(meanwhile func(), keys ...string) {
 			return err
 		})
 	}
+	x.settle()
 	send(input.DispatchKeyEventTypeRawKeyDown, "Alt", 1)
 	for _, key := range keys {
 		send(input.DispatchKeyEventTypeRawKeyDown, key, 1)
@@ -197,7 +198,6 @@ func TestQueueIsOrdered(t *testing.T) {
 		x.goTo("/queue?find=wait")
 		x.until(`[...document.querySelectorAll(".table tr:has(.grip) a[href^='/runs/']")].map((a) => a.pathname).join("") === "/runs/2/runs/4/runs/1/runs/3"`)
 		x.drag(3, 1, false, func() { x.read("#3 to position 4, before #1, #5 (jun)", ".lifted") })
-		x.read("Moved #3", ".toasts") // leaving earlier could abort the request
 		x.goTo("/queue")
 		x.stand(6, 2, 4, 3, 1, 5)
 	})
@@ -227,7 +227,8 @@ func TestQueuePriorityWithUndo(t *testing.T) {
 	x.click(".picked button", "Priority")
 	x.click(".menu button", "High")
 	x.stand(1, 3, 5, 2, 4, 6)
-	x.undo("Priority set to High")
+	x.read("Priority set to High", ".toasts")
+	x.press("Ctrl+z")
 	x.stand(5, 2, 3, 4, 6, 1)
 }
 

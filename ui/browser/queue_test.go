@@ -114,7 +114,8 @@ func TestQueueCancelsWhatIsHeldWithUndo(t *testing.T) {
 	x.click(".table th input")
 	x.read("4 selected", ".picked")
 	x.click(".picked button", "Cancel")
-	x.undo("Cancelled 4 runs")
+	x.read("Cancelled 4 runs", ".toasts")
+	x.press("Ctrl+z")
 	x.read("Requeued 4 runs", ".toasts")
 	x.until(`[...document.querySelectorAll(".table tbody a[href^='/runs/']")].map((a) => a.pathname.at(-1)).join("") === "1423"`)
 	for id, want := range map[uint64]string{1: "pending ", 2: "held wait for data", 3: "held Held by jun", 4: "pending "} {
@@ -205,7 +206,8 @@ func TestQueueRemembersViews(t *testing.T) {
 		x.click(".bar-top button", "all cifar")
 		x.click(".menu button", "Delete")
 		x.until(`[...document.querySelectorAll(".bar-top button")].some((e) => e.innerText.trim() === "Views")`)
-		x.undo("Deleted “all cifar”")
+		x.read("Deleted “all cifar”", ".toasts")
+		x.press("Ctrl+z")
 		x.read("all cifar", ".bar-top button")
 	})
 	t.Run("another person at the same browser has their own", func(t *testing.T) {

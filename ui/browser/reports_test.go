@@ -215,7 +215,8 @@ func TestTwoPeopleEditOneReport(t *testing.T) {
 	x.see(".menu button:focus")
 	x.press("End", "Enter")
 	x.read("아직 보고서가 없습니다")
-	x.undo("삭제됨: 주간 회의")
+	x.read("삭제됨: 주간 회의", ".toasts")
+	x.press("Ctrl+z")
 	x.read("주간 회의", ".table")
 	x.reportPictures("reports")
 	x.accessible()
@@ -271,6 +272,7 @@ func TestAViewIsSavedForTheLab(t *testing.T) {
 	x.read("mine", ".viewname")
 	menu("Delete mine")
 	x.read("고양이", ".viewname")
-	x.undo("Deleted “mine”")
+	x.read("Deleted “mine”", ".toasts")
+	x.press("Ctrl+z")
 	x.read("mine", ".viewname")
 }

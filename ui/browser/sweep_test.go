@@ -12,8 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chromedp/chromedp"
-
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
@@ -136,7 +134,7 @@ func TestFindTheBestLearningRate(t *testing.T) {
 		x.click(".table tbody tr:nth-child(2) input")
 		x.click(".table tbody tr:nth-child(9) input")
 		x.drawn(2)
-		x.steps(chromedp.Reload())
+		x.reload()
 		x.drawn(2)
 		x.click(".sieve button", c.seeds)
 		grouped()
@@ -271,9 +269,8 @@ func TestWhatASearchHasFound(t *testing.T) {
 	// A pending trial has no values, not even the config's.
 	x.until(`!/0\.5\b/.test(` + firstRow + `.innerText)`)
 	x.picture("search-table")
-	// Parts of the page are still loading after goTo, and may move the link from under a mouse.
-	x.see(".sweepbar .search-status")
-	x.until(`(document.querySelector(".nextsweep a").click(), true)`)
+	x.unfoldAnalysis()
+	x.click(".nextsweep a")
 	x.until(`(text => text?.includes("lr: [") && !text.includes("search:"))(document.querySelector(".cm-content")?.innerText)`)
 }
 

@@ -55,7 +55,6 @@ func TestASearchOnItsPages(t *testing.T) {
 	x.goTo("/runs/3")
 	x.read("rank 3 of 3 trials")
 	x.click("button", "Continue")
-	x.read("Cancel", ".acts") // leaving earlier could abort the request
 	x.goTo("/projects/tuned?sweep=1")
 	x.read("2 of 6 trials finished · 0 stopped early", ".search-status")
 

@@ -25,6 +25,7 @@ import (
 func (x *tab) submitUntouched(source, selector string, allowed ...string) {
 	x.t.Helper()
 	x.see(selector)
+	x.settle()
 	before := x.lab.records(allowed)
 	for _, problem := range eval[[]string](x, fmt.Sprintf(submitAndWait, quoted(selector))) {
 		x.t.Errorf("%s: %s", source, problem)

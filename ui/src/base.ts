@@ -5,6 +5,7 @@ import "./actions/experiments";
 import "./actions/telling";
 import "./lib/causes";
 import "./lib/media";
+import "./lib/pending";
 import "./lib/spots";
 import "./lib/styles";
 import "./live/lists";

@@ -7,6 +7,7 @@ import { listenKeys } from "./lib/keys";
 import { dress } from "./app/look";
 import { loadLanguage, t } from "./i18n/i18n";
 import { tick } from "./lib/format";
+import { track } from "./lib/pending";
 import { listen, place } from "./lib/router";
 import { loadStyles } from "./lib/styles";
 import { connect } from "./live/live";
@@ -19,10 +20,10 @@ function Missing() {
   return <><Head title={t("page.missing")} /><Empty title={t("page.missing")}><a href="/">{t("page.start")}</a></Empty></>;
 }
 
-const finder = () => import("./pages/finder/results").then(({ default: Results }) => (props: FinderProps) => <Results {...props} pages={pages} />);
+const finder = () => track("finder", import("./pages/finder/results")).then(({ default: Results }) => (props: FinderProps) => <Results {...props} pages={pages} />);
 
 /** Loads a page's code and styles. */
-const load = (page: Page) => Promise.all([page.load(), page.first || loadStyles("/pages.css")]).then(([module]) => module);
+const load = (page: Page) => Promise.all([track("page", page.load()), page.first || loadStyles("/pages.css")]).then(([module]) => module);
 
 /** Shows the page of the address. The one before stays until the next is there, so nothing is ever blank. */
 function App() {

@@ -3,6 +3,7 @@ import type { Codes } from "../api.gen";
 import table from "../../../fsm/message/help.json";
 import type { texts as english } from "./english";
 import { hangul, plain, render, type Piece, type Templates } from "./message";
+import { track } from "../lib/pending";
 
 // Each language is a file of its own, so a reader loads only one.
 const files = { en: () => import("./english"), ko: () => import("./korean") };
@@ -25,7 +26,7 @@ function stored(): Language | null {
 /** Loads the texts of a language and shows them. Nothing is drawn before the first call has ended. */
 export async function loadLanguage(next = wanted): Promise<void> {
   wanted = next;
-  const file = await files[next]();
+  const file = await track("labels", files[next]());
   if (wanted !== next) return; // another one was chosen meanwhile
   batch(() => {
     texts.value = file.texts;
@@ -53,7 +54,7 @@ const catalogs = { en: signal<Templates | null>(null), ko: signal<Templates | nu
 effect(() => {
   const catalog = catalogs[language.value];
   if (Object.keys(catalog.peek() ?? {}).length) return;
-  void fetch(`/${language.value}.json`).then((answer) => answer.json()).then((all: Templates) => (catalog.value = all), () => (catalog.value = {}));
+  void track("catalog", fetch(`/${language.value}.json`).then((answer) => answer.json())).then((all: Templates) => (catalog.value = all), () => (catalog.value = {}));
 });
 
 /** A text of an answer by its name, "reason", or "problems.0" in a list. */

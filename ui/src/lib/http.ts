@@ -1,5 +1,6 @@
 import type { Error as Problem } from "../api.gen";
 import { kept } from "./keep";
+import { track } from "./pending";
 
 /** An answer that is no success, with what the server says about it. */
 export class Refused extends Error {
@@ -24,7 +25,12 @@ export const written = () => wrote.peek().index;
  * Reads JSON from the node that answers this page, with all that this browser has changed through whichever node. Throws Refused, or
  * TypeError when the node does not answer.
  */
-export async function get<T>(path: string, signal?: AbortSignal): Promise<T> {
+export function get<T>(path: string, signal?: AbortSignal): Promise<T> {
+  return track(path, longPoll<T>(path, signal));
+}
+
+/** Like get, for a route that delays its response on purpose. It does not count as pending. */
+export async function longPoll<T>(path: string, signal?: AbortSignal): Promise<T> {
   const headers: Record<string, string> = { Accept: "application/json" };
   const { index, at } = wrote.peek();
   if (Math.abs(Date.now() - at) < fresh) headers["X-Cvlab-Index"] = `${index}`;
@@ -40,7 +46,11 @@ export async function get<T>(path: string, signal?: AbortSignal): Promise<T> {
  * Changes something exactly once: while no leader answers or the outcome is unknown, the same key goes out again.
  * waiting is told when it has to wait.
  */
-export async function send<T>(method: "POST" | "PATCH" | "DELETE", path: string, data?: unknown, waiting?: (snapshot: boolean) => void): Promise<T> {
+export function send<T>(method: "POST" | "PATCH" | "DELETE", path: string, data?: unknown, waiting?: (snapshot: boolean) => void): Promise<T> {
+  return track(`${method} ${path}`, sendUntilAnswered<T>(method, path, data, waiting));
+}
+
+async function sendUntilAnswered<T>(method: string, path: string, data: unknown, waiting?: (snapshot: boolean) => void): Promise<T> {
   const key = crypto.randomUUID?.() ?? Array.from(crypto.getRandomValues(new Uint8Array(16)), (b) => b.toString(16).padStart(2, "0")).join("");
   let until = Date.now() + patience;
   for (let pause = 250; ; pause = Math.min(pause * 2, 2000)) {

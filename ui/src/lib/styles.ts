@@ -1,3 +1,5 @@
+import { track } from "./pending";
+
 const linked = new Map<string, Promise<void>>();
 
 /** Links a style sheet once. After a failure, the next call tries again. */
@@ -13,5 +15,5 @@ export function loadStyles(href: string): Promise<void> {
     document.head.append(link);
   });
   linked.set(href, loaded);
-  return loaded;
+  return track(href, loaded);
 }

@@ -1,6 +1,7 @@
 import { useEffect, useState } from "preact/hooks";
 import type { Detail } from "../api.gen";
 import { t } from "../i18n/i18n";
+import { track } from "../lib/pending";
 import { go, place } from "../lib/router";
 import type { Which } from "./source";
 
@@ -21,8 +22,7 @@ export function useDefaultFile({ id, attempt, rank }: Which, files: string[]): s
     if (!hasFiles) return;
     const stop = new AbortController();
     // The view of the output reports errors.
-    fetch(firstByte, { signal: stop.signal })
-      .then((response) => response.text())
+    track(firstByte, fetch(firstByte, { signal: stop.signal }).then((response) => response.text()))
       .then((text) => setEmpty(text === ""), () => setEmpty(false));
     return () => stop.abort();
   }, [firstByte, hasFiles]);

@@ -1,6 +1,7 @@
 import { signal } from "@preact/signals";
 import type { LogFound, LogLines } from "../api.gen";
 import { get } from "../lib/http";
+import { track } from "../lib/pending";
 import { Blocks, blockSize } from "./blocks";
 import { Times } from "./times";
 
@@ -126,9 +127,9 @@ export class Source {
   }
 
   async #load(index: number, over: AbortSignal): Promise<void> {
-    const answer = await fetch(this.url("", { from: index * blockSize, max: blockSize }), { signal: over });
+    const answer = await track("log", fetch(this.url("", { from: index * blockSize, max: blockSize }), { signal: over }));
     if (!answer.ok) throw new Error(answer.statusText);
-    this.blocks.load(index, new Uint8Array(await answer.arrayBuffer()));
+    this.blocks.load(index, new Uint8Array(await track("log", answer.arrayBuffer())));
   }
 
   /** Takes what is written from now on. True when the attempt has ended. */

@@ -4,6 +4,7 @@ import { t } from "../i18n/i18n";
 import { mt } from "../i18n/media";
 import { bytes } from "../lib/format";
 import { Refused } from "../lib/http";
+import { track } from "../lib/pending";
 import { useRead } from "../live/read";
 import { Refusal } from "../parts/said";
 import { fileAddress, type Shown, type Source } from "./data";
@@ -57,7 +58,7 @@ function Text({ from, file }: Props) {
       if (!answer.ok) throw new Refused(answer.status, await answer.json());
       read(await answer.text());
     };
-    look().catch((e) => stop.signal.aborted || fail(e));
+    track(address, look()).catch((e) => stop.signal.aborted || fail(e));
     return () => stop.abort();
   }, [address]);
   if (error) return <p class="bad" role="alert"><Refusal error={error} silent={mt("media.away")} /></p>;

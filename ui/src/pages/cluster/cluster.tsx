@@ -7,6 +7,7 @@ import { useKeys } from "../../lib/keys";
 import { t } from "../../i18n/i18n";
 import { kept } from "../../lib/keep";
 import { narrow } from "../../lib/media";
+import { track } from "../../lib/pending";
 import { place, setQuery } from "../../lib/router";
 import { loadStyles } from "../../lib/styles";
 import { useList } from "../../live/lists";
@@ -99,7 +100,7 @@ function More({ open }: { open: boolean }) {
   useEffect(() => {
     if (!open) return;
     if (details) section.current!.scrollIntoView();
-    else Promise.all([import("./details"), loadStyles("/pages.css")]).then(([module]) => setDetails(module), () => wrong(t("page.late")));
+    else Promise.all([track("details", import("./details")), loadStyles("/pages.css")]).then(([module]) => setDetails(module), () => wrong(t("page.late")));
   }, [open, details]);
   return (
     <details ref={section} class="cluster-details" open={open} onToggle={(e) => setQuery({ details: e.currentTarget.open ? "1" : null })}>

@@ -5,7 +5,7 @@ import { change } from "../../actions/change";
 import { dt } from "../../i18n/datasets";
 import { said, t } from "../../i18n/i18n";
 import { bytes, number, percent } from "../../lib/format";
-import { get, Refused } from "../../lib/http";
+import { longPoll, Refused } from "../../lib/http";
 import { Act } from "../../parts/act";
 import { Said } from "../../parts/said";
 import { Bar } from "../../parts/spark";
@@ -33,7 +33,7 @@ export async function follow(name: string, scan: Scan): Promise<void> {
     scans.value = new Map(scans.value).set(scan.id, { name, scan });
     if (scan.state !== "running") break;
     try {
-      scan = await get<Scan>(`/api/scans/${encodeURIComponent(scan.id)}`); // the node delays its response
+      scan = await longPoll<Scan>(`/api/scans/${encodeURIComponent(scan.id)}`);
     } catch (e) {
       if (e instanceof Refused) scan = { ...scan, state: "failed", error: said(e.problem, e.problem.detail ? "detail" : "title"), codes: {} };
       else await new Promise((resolve) => setTimeout(resolve, retryDelay));

@@ -7,6 +7,7 @@ import { et } from "../../i18n/execute";
 import { said, t } from "../../i18n/i18n";
 import { number } from "../../lib/format";
 import { Refused } from "../../lib/http";
+import { track } from "../../lib/pending";
 import { place, setQuery } from "../../lib/router";
 import { textOf } from "./file-text";
 import { bulk, change } from "../../actions/change";
@@ -42,8 +43,8 @@ function usePlan(text: string): { plan: Preview | null; wrong: Wrong | null; che
     const stop = new AbortController();
     const check = async (): Promise<void> => {
       try {
-        const answer = await fetch("/api/queue/check", { method: "POST", headers: { "Content-Type": "application/json" }, body: text, signal: stop.signal });
-        const body: unknown = await answer.json();
+        const answer = await track("check", fetch("/api/queue/check", { method: "POST", headers: { "Content-Type": "application/json" }, body: text, signal: stop.signal }));
+        const body: unknown = await track("check", answer.json());
         const wrong = answer.ok ? (body as Checked).problem ?? null : (body as Wrong);
         set({ plan: wrong ? null : (body as Preview), wrong, of: text });
         if (answer.status < 500) return wrong ? undefined : later();
@@ -157,7 +158,7 @@ export default function Execute() {
 
   useEffect(() => {
     let here = true;
-    void import("./editor").then((m) => {
+    void track("editor", import("./editor")).then((m) => {
       if (!here) return;
       const writing = at.current!.contains(document.activeElement);
       editor.current = m.edit(at.current!, draft.value.config, et("config"), write, submit, () => wordsOf(known.current));

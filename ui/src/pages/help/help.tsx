@@ -6,6 +6,7 @@ import { Head } from "../../app/frame";
 import { language, t, type Language } from "../../i18n/i18n";
 import { useKeys } from "../../lib/keys";
 import { medium } from "../../lib/media";
+import { track } from "../../lib/pending";
 import { go, place, setQuery } from "../../lib/router";
 import { Empty } from "../../parts/empty";
 import { Skeleton } from "../../parts/skeleton";
@@ -17,7 +18,7 @@ import { find } from "./search";
 const manuals = signal<Partial<Record<Language, Chapter[] | null>>>({});
 
 async function load(l: Language): Promise<void> {
-  const all = await fetch(`/help/${l}.json`).then((answer) => (answer.ok ? (answer.json() as Promise<Chapter[]>) : null), () => null);
+  const all = await track("manual", fetch(`/help/${l}.json`).then((answer) => (answer.ok ? (answer.json() as Promise<Chapter[]>) : null), () => null));
   manuals.value = { ...manuals.peek(), [l]: all };
 }
 

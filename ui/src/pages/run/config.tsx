@@ -6,15 +6,16 @@ import { rt } from "../../i18n/results";
 import { Refused } from "../../lib/http";
 import { place, setQuery } from "../../lib/router";
 import { shownName } from "../../lib/label";
+import { track } from "../../lib/pending";
 import { useRead } from "../../live/read";
 import { Comparison } from "../../parts/comparison";
 import { Copy } from "../../parts/copy";
 import { Refusal } from "../../parts/said";
 
 async function textOf(id: number, signal: AbortSignal): Promise<string> {
-  const answer = await fetch(`/api/queue/${id}/config`, { signal });
+  const answer = await track("config", fetch(`/api/queue/${id}/config`, { signal }));
   if (!answer.ok) throw new Refused(answer.status, await answer.json());
-  return answer.text();
+  return track("config", answer.text());
 }
 
 /**

@@ -3,6 +3,7 @@ import { retag } from "../../actions/change";
 import type { Error as Problem, Experiment } from "../../api.gen";
 import { t } from "../../i18n/i18n";
 import { Refused } from "../../lib/http";
+import { track } from "../../lib/pending";
 import { toast } from "../../parts/toast";
 
 /** Tags and notes as they appear in their input fields. */
@@ -109,8 +110,8 @@ export class Draft {
   }
 
   async #read(): Promise<Experiment> {
-    const answer = await checked(await fetch(`/api/queue/${this.id}`));
-    const stored = (await answer.json()) as Experiment;
+    const answer = await checked(await track("notes", fetch(`/api/queue/${this.id}`)));
+    const stored = (await track("notes", answer.json())) as Experiment;
     [this.#etag, this.#seen] = [answer.headers.get("ETag") ?? "", stored.notes];
     return stored;
   }
@@ -120,9 +121,9 @@ export class Draft {
     const notes = typed.notes !== base.notes;
     if (!notes && tags.add_tags.length + tags.remove_tags.length === 0) return;
     if (notes) this.#sent = typed.notes;
-    const answer = await checked(await fetch(`/api/queue/${this.id}`, {
+    const answer = await checked(await track("notes", fetch(`/api/queue/${this.id}`, {
       method: "PATCH", keepalive: true, headers: { "Content-Type": "application/json", "If-Match": this.#etag }, body: JSON.stringify({ ...(notes && { notes: typed.notes }), ...tags }),
-    }));
+    })));
     this.#etag = answer.headers.get("ETag") ?? "";
     this.#index = Number(answer.headers.get("X-Cvlab-Index"));
     if (notes) this.#seen = typed.notes;

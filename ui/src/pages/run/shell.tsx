@@ -5,6 +5,7 @@ import { change, warn } from "../../actions/change";
 import { said, t } from "../../i18n/i18n";
 import { it } from "../../i18n/inside";
 import { get, Refused } from "../../lib/http";
+import { track } from "../../lib/pending";
 import { go } from "../../lib/router";
 import { loadStyles } from "../../lib/styles";
 import { me, take } from "../../live/live";
@@ -57,7 +58,7 @@ export function Shell({ run, rank, mine, hidden }: { run: Detail; rank: number; 
     // Browsers hide the status of a refused WebSocket, so a plain request asks for the reason.
     const probe = (): Promise<unknown> => get(path, stop.signal);
     set({ is: "connecting" });
-    void Promise.all([import("./emulator"), loadStyles("/xterm.css"), probe()]).then(([m]) => {
+    void Promise.all([track("emulator", import("./emulator")), loadStyles("/xterm.css"), probe()]).then(([m]) => {
       if (stop.signal.aborted) return;
       emulator.current = m.connect(screen.current!, {
         path,
