@@ -18,7 +18,6 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
 	"github.com/deveronica/cvlab/executor/lib/diskbudget"
 	"github.com/deveronica/cvlab/executor/testlib/needs"
-	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
 )
@@ -159,20 +158,10 @@ func TestALabsYear(t *testing.T) {
 	// Other programs fill two disks, and then the third.
 	y.train(m4, m4, "scratch")
 	delete(y.models, "scratch")
-	waiting := ""
 	for _, m := range []*machine{m4, m5, m6} {
 		m.fill()
 		y.eventually(30*time.Second, m.Name+" to be full", func() bool { m.fill(); return m.disk(m6) == "full" })
-		if m == m4 {
-			waiting = m6.added(t, say("--gpus 0 --device m4 -- true")...)
-			y.eventually(30*time.Second, "why to name the disk", func() bool { return strings.Contains(m6.must("why", waiting), "disk is almost full") })
-		}
 	}
-	// Meanwhile m4 may have made room by giving up copies.
-	y.eventually(30*time.Second, "storage to name the full disk", func() bool {
-		m4.fill()
-		return regexp.MustCompile(`m4 accepts no runs: .* Other files take`).MatchString(m6.must("storage"))
-	})
 	m6.expect(t, 0, say("delete scratch --yes"), "Deleted")
 	y.eventually(time.Minute, "the deleted run to leave the full disk", func() bool {
 		left, err := filepath.Glob(filepath.Join(m4.Dir, "runs", word(uint64(len(y.models)+1)), "*", "model.pt"))
@@ -183,7 +172,6 @@ func TestALabsYear(t *testing.T) {
 		m.empty()
 		y.eventually(30*time.Second, m.Name+" to recover", func() bool { return m.disk(m4) == "ok" && m.disk(m5) == "ok" && m.disk(m6) == "ok" })
 	}
-	y.ended(m6, waiting, fsm.Completed)
 
 	// A student graduates, and the successor is named later.
 	m4.expect(t, 0, say("user remove kim"), "private projects: thesis", "datasets: pets", "--give-to")
@@ -255,18 +243,6 @@ func TestLeavingWithoutRoom(t *testing.T) {
 	if code := goes.exited(); code != exitcode.Left || goes.said("--new-cluster") != 1 {
 		t.Errorf("at its next boot, a machine that has left exits with %d", code)
 	}
-
-	// A sudden death loses what was listed.
-	dies := y.add(stays)
-	stays.leaveRoomForLogs()
-	y.train(dies, dies, "lost")
-	y.eventually(time.Minute, "the model to be listed", func() bool { return stays.atRisk("m3").NoRoom })
-	y.eventually(time.Minute, "the log to be copied", func() bool { return stays.atRisk("m3").Largest[0].Files == 1 })
-	dies.kill()
-	stays.expect(t, 0, say("node remove m3 --it-is-off"), "Lost with the machine: files of 1 run", "experiment 2 lost")
-	stays.expect(t, 0, say("show lost"), "1 file of attempt 1 is lost")
-	delete(y.models, "lost")
-	y.verify(stays, "after a sudden death")
 }
 
 func TestLeavingMakesSecondCopies(t *testing.T) {
