@@ -205,7 +205,7 @@ func TestQueueIsOrdered(t *testing.T) {
 		l.change(func() { l.Leader = "" })
 		x.drag(1, 2, false, nothing)
 		x.until(`document.querySelectorAll(".table tbody a[href^='/runs/']")[1].pathname === "/runs/1"`)
-		x.drag(5, 1, false, nothing)
+		x.hurry(func() { x.drag(5, 1, false, nothing) })
 		x.read("Waiting", ".toasts")
 		l.change(func() { l.Leader = machine("gpu-1", "", 0, 0).ID })
 		x.stand(6, 5, 1, 2, 4, 3)
