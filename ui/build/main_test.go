@@ -107,7 +107,7 @@ func packed(t *testing.T, files map[string][]byte, name string, seen map[string]
 }
 
 // The directories of ui/src from the bottom to the top: each uses only those before it.
-var layers = []string{"i18n", "lib", "live", "parts", "actions", "app", "charts", "log", "media", "pages"}
+var layers = []string{"pending.ts", "i18n", "lib", "live", "parts", "actions", "app", "charts", "log", "media", "pages"}
 
 // A source can be understood together with what it imports, so imports lead down, and never back to where they began.
 func TestImportsLeadDown(t *testing.T) {

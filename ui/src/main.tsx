@@ -7,7 +7,7 @@ import { listenKeys } from "./lib/keys";
 import { dress } from "./app/look";
 import { loadLanguage, t } from "./i18n/i18n";
 import { tick } from "./lib/format";
-import { track } from "./lib/pending";
+import { track } from "./pending";
 import { listen, place } from "./lib/router";
 import { loadStyles } from "./lib/styles";
 import { connect } from "./live/live";

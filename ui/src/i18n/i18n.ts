@@ -3,7 +3,7 @@ import type { Codes } from "../api.gen";
 import table from "../../../fsm/message/help.json";
 import type { texts as english } from "./english";
 import { hangul, plain, render, type Piece, type Templates } from "./message";
-import { track } from "../lib/pending";
+import { track } from "../pending";
 
 // Each language is a file of its own, so a reader loads only one.
 const files = { en: () => import("./english"), ko: () => import("./korean") };

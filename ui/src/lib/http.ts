@@ -1,6 +1,6 @@
 import type { Error as Problem } from "../api.gen";
 import { kept } from "./keep";
-import { track } from "./pending";
+import { track } from "../pending";
 
 /** An answer that is no success, with what the server says about it. */
 export class Refused extends Error {

@@ -1,4 +1,4 @@
-import { track } from "./pending";
+import { track } from "../pending";
 
 const linked = new Map<string, Promise<void>>();
 

@@ -1,7 +1,7 @@
 import { useEffect, useState } from "preact/hooks";
 import type { Detail } from "../api.gen";
 import { t } from "../i18n/i18n";
-import { track } from "../lib/pending";
+import { track } from "../pending";
 import { go, place } from "../lib/router";
 import type { Which } from "./source";
 

@@ -1,7 +1,7 @@
 import { signal } from "@preact/signals";
 import type { LogFound, LogLines } from "../api.gen";
 import { get } from "../lib/http";
-import { track } from "../lib/pending";
+import { track } from "../pending";
 import { Blocks, blockSize } from "./blocks";
 import { Times } from "./times";
 

@@ -4,7 +4,7 @@ import { t } from "../i18n/i18n";
 import { mt } from "../i18n/media";
 import { bytes } from "../lib/format";
 import { Refused } from "../lib/http";
-import { track } from "../lib/pending";
+import { track } from "../pending";
 import { useRead } from "../live/read";
 import { Refusal } from "../parts/said";
 import { fileAddress, type Shown, type Source } from "./data";

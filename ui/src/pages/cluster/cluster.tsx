@@ -7,7 +7,7 @@ import { useKeys } from "../../lib/keys";
 import { t } from "../../i18n/i18n";
 import { kept } from "../../lib/keep";
 import { narrow } from "../../lib/media";
-import { track } from "../../lib/pending";
+import { track } from "../../pending";
 import { place, setQuery } from "../../lib/router";
 import { loadStyles } from "../../lib/styles";
 import { useList } from "../../live/lists";

@@ -7,7 +7,7 @@ import { et } from "../../i18n/execute";
 import { said, t } from "../../i18n/i18n";
 import { number } from "../../lib/format";
 import { Refused } from "../../lib/http";
-import { track } from "../../lib/pending";
+import { track } from "../../pending";
 import { place, setQuery } from "../../lib/router";
 import { textOf } from "./file-text";
 import { bulk, change } from "../../actions/change";

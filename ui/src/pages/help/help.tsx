@@ -6,7 +6,7 @@ import { Head } from "../../app/frame";
 import { language, t, type Language } from "../../i18n/i18n";
 import { useKeys } from "../../lib/keys";
 import { medium } from "../../lib/media";
-import { track } from "../../lib/pending";
+import { track } from "../../pending";
 import { go, place, setQuery } from "../../lib/router";
 import { Empty } from "../../parts/empty";
 import { Skeleton } from "../../parts/skeleton";

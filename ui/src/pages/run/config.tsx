@@ -6,7 +6,7 @@ import { rt } from "../../i18n/results";
 import { Refused } from "../../lib/http";
 import { place, setQuery } from "../../lib/router";
 import { shownName } from "../../lib/label";
-import { track } from "../../lib/pending";
+import { track } from "../../pending";
 import { useRead } from "../../live/read";
 import { Comparison } from "../../parts/comparison";
 import { Copy } from "../../parts/copy";

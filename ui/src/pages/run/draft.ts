@@ -3,7 +3,7 @@ import { retag } from "../../actions/change";
 import type { Error as Problem, Experiment } from "../../api.gen";
 import { t } from "../../i18n/i18n";
 import { Refused } from "../../lib/http";
-import { track } from "../../lib/pending";
+import { track } from "../../pending";
 import { toast } from "../../parts/toast";
 
 /** Tags and notes as they appear in their input fields. */

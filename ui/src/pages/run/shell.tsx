@@ -5,7 +5,7 @@ import { change, warn } from "../../actions/change";
 import { said, t } from "../../i18n/i18n";
 import { it } from "../../i18n/inside";
 import { get, Refused } from "../../lib/http";
-import { track } from "../../lib/pending";
+import { track } from "../../pending";
 import { go } from "../../lib/router";
 import { loadStyles } from "../../lib/styles";
 import { me, take } from "../../live/live";
