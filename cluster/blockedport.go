@@ -30,7 +30,7 @@ func (s *shut) get() *BlockedPort {
 func (s *shut) set(now *BlockedPort) (news bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	news = (now == nil) != (s.now == nil) || now != nil && *now != *s.now
+	news = (now == nil) != (s.now == nil) || (now != nil && *now != *s.now)
 	s.now = now
 	return news
 }

@@ -86,7 +86,7 @@ func (c *clusterClock) knowsClocks() bool {
 	for n := range c.state.View().Nodes() {
 		members++
 		m, met := c.gossip.Member(n.ID)
-		if n.ID == c.id || c.clocks.Knows(n.ID) || met && m.About.State.OrFirst()[1] < fsm.Version4 {
+		if n.ID == c.id || c.clocks.Knows(n.ID) || (met && m.About.State.OrFirst()[1] < fsm.Version4) {
 			known++
 		}
 	}

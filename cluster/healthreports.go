@@ -38,7 +38,7 @@ type outbox struct {
 func (b *outbox) outlive(start, seq uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if start > b.start || start == b.start && seq > b.seq {
+	if start > b.start || (start == b.start && seq > b.seq) {
 		b.start = start + 1
 	}
 }

@@ -138,7 +138,7 @@ func stirred(pid int) bool {
 		if (name == "SigPnd" || name == "ShdPnd") && strings.Trim(value, "0") != "" {
 			return true
 		}
-		asleep = asleep || name == "State" && strings.HasPrefix(value, "S")
+		asleep = asleep || (name == "State" && strings.HasPrefix(value, "S"))
 	}
 	return !asleep
 }

@@ -190,7 +190,7 @@ func TestMeterAfterRestart(t *testing.T) {
 				t.Errorf("got %+v, want 160 MiB without the page cache, 32 MiB of it shared, and 100 ms", u)
 			}
 			var fs unix.Statfs_t
-			if err := unix.Statfs(j.Dir, &fs); err != nil || fs.Type == unix.EXT4_SUPER_MAGIC && u.Written < 2*mib {
+			if err := unix.Statfs(j.Dir, &fs); err != nil || (fs.Type == unix.EXT4_SUPER_MAGIC && u.Written < 2*mib) {
 				t.Errorf("%d bytes written, want 2 MiB (%v)", u.Written, err)
 			}
 			if pids := m.Processes(); len(pids) != 2 || !slices.Contains(pids, b.life("1-1").Job.PID) {

@@ -244,7 +244,7 @@ func TestSessionsEndWithTheRun(t *testing.T) {
 			check(t, shell.RequestPty("xterm", 24, 80, nil))
 			startCommand(t, shell, "echo $$; exec sleep 1000")
 			c.end(b, client)
-			if e := b.wait("1-1"); e.Reason != c.reason || e.Code != c.code || e.Reason == supervisor.ReasonExited && e.Message != "" {
+			if e := b.wait("1-1"); e.Reason != c.reason || e.Code != c.code || (e.Reason == supervisor.ReasonExited && e.Message != "") {
 				t.Errorf("the run ended with %+v", e)
 			}
 			if shell.Wait() == nil || alive(daemon) || len(b.living()) > 0 {

@@ -88,7 +88,7 @@ func TestSetClockLeavesNothingAhead(t *testing.T) {
 					if m[1] == "written" || m[1] == "resumed_at" {
 						continue // these use a machine's clock
 					}
-					if m[1] != "not_before" && at.After(l.now) || at.After(l.now.Add(time.Hour)) {
+					if (m[1] != "not_before" && at.After(l.now)) || at.After(l.now.Add(time.Hour)) {
 						t.Errorf("%s is %v, %v ahead: %s", m[1], at, at.Sub(l.now), line)
 					}
 				}

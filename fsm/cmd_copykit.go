@@ -25,7 +25,7 @@ func (c *CopyKit) apply(t *tx) Result {
 		return refuse(NotFound, message.New("state.experiment_not_found", "experiment", c.Batch))
 	case !old.Spec.UsesMachineKit() || old.Spec.Environment != "":
 		return ok() // another machine was faster
-	case c.Code == "" || c.Tree != "" && (tree == nil || tree.Kind != TreeEnvironment):
+	case c.Code == "" || (c.Tree != "" && (tree == nil || tree.Kind != TreeEnvironment)):
 		return refuse(Invalid, message.New("state.tree_differs"))
 	}
 	b := *old

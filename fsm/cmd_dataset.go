@@ -125,7 +125,7 @@ func (t *tx) repin(id string) {
 // ownDataset returns a copy of a dataset that the caller may change, or else a rejection.
 func (t *tx) ownDataset(name DatasetName, admin bool) (*Dataset, Result) {
 	switch d := t.datasets.get(name); {
-	case d == nil || !admin && !t.view().MayUseDataset(t.by, d):
+	case d == nil || (!admin && !t.view().MayUseDataset(t.by, d)):
 		return nil, refuse(NotFound, message.New("state.dataset_not_found", "dataset", name))
 	case !admin && d.Owner != t.by:
 		return nil, refuse(Forbidden, message.New("state.dataset_not_yours", "dataset", name, "user", d.Owner))

@@ -161,7 +161,7 @@ func (t *tx) channelsOf(e *Experiment, watched bool, wants func(on []Event) bool
 	spec := t.view().Spec(e)
 	for s := range t.view().Subscriptions() {
 		followsOwn := s.Project == "" && s.User == e.User
-		theirs := followsOwn || s.Project != "" && s.Project == e.Project && t.mayNotify(s.User, e)
+		theirs := followsOwn || (s.Project != "" && s.Project == e.Project && t.mayNotify(s.User, e))
 		isWatching := watched && s.User == e.User
 		if theirs && !isWatching && wants(s.On) && !slices.Contains(urls, s.URL) {
 			urls = append(urls, s.URL)
@@ -330,7 +330,7 @@ func (c *EndNotification) apply(t *tx) Result {
 // noteProblem records on a subscription whether the last delivery succeeded.
 func (t *tx) noteProblem(n *Notification, problem string) {
 	old := t.view().Subscription(n.Subscription)
-	if old == nil || old.Problem == "" && problem == "" {
+	if old == nil || (old.Problem == "" && problem == "") {
 		return
 	}
 	s := *old

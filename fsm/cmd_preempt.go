@@ -46,7 +46,7 @@ func (v View) YieldsTo(e *Experiment, s *Spec, backfill Backfill, waiting Priori
 		return true
 	}
 	isOutranked := waiting == Urgent && e.Standing() < Urgent
-	return isOutranked && (v.Stoppable(e, s) || backfill != "" && !v.Protected(e, s))
+	return isOutranked && (v.Stoppable(e, s) || (backfill != "" && !v.Protected(e, s)))
 }
 
 // Evicts reports whether a reservation preempts an attempt when it is due. An attempt that predates

@@ -50,7 +50,7 @@ func (v View) OverdueAt() time.Time { return v.meta.OverdueAt }
 // or moves the promised one back.
 func (t *tx) dropPassedPromise(l *line, at int) {
 	promised := func(e *Experiment) bool { return t.meta.Promise != nil && e.ID == t.meta.Promise.Experiment }
-	if slices.ContainsFunc(l.rest[at:], promised) && at <= l.aheadLast || slices.ContainsFunc(l.moved, promised) && at > l.aheadFirst {
+	if (slices.ContainsFunc(l.rest[at:], promised) && at <= l.aheadLast) || (slices.ContainsFunc(l.moved, promised) && at > l.aheadFirst) {
 		t.meta.Promise = nil
 	}
 }

@@ -121,7 +121,7 @@ func (c *SignIn) apply(t *tx) Result {
 		taken = t.view().NameTaken
 		p.SelfNamed = p.SelfNamed || !p.announced(c.As)
 	}
-	if p.Subject != "" || !p.announced(c.As) && taken(c.Name) {
+	if p.Subject != "" || (!p.announced(c.As) && taken(c.Name)) {
 		return refuse(Conflict, message.New("state.name_taken", "user", c.Name, "account", cmp.Or(cmp.Or(c.As...), c.Subject)))
 	}
 	p.Subject = c.Subject
@@ -185,7 +185,7 @@ func (v View) Mentions(user string) bool {
 func (v View) NameTaken(user string) bool {
 	same := func(name string) bool { return strings.EqualFold(name, user) }
 	p := v.IdentityProvider()
-	return v.mentions(same) || p != nil && slices.ContainsFunc(p.Admit, func(a Admission) bool { return same(a.Who) })
+	return v.mentions(same) || (p != nil && slices.ContainsFunc(p.Admit, func(a Admission) bool { return same(a.Who) }))
 }
 
 func (v View) mentions(is func(user string) bool) bool {

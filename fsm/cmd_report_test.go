@@ -81,7 +81,7 @@ func TestNoSaveOverwritesWhatItsSenderHasNotSeen(t *testing.T) {
 				if !saves || c.ID != old.ID || now.Revision != old.Revision+1 || now.Author != old.Author {
 					t.Fatalf("%+v turned %+v into %+v", e.Command, old, now)
 				}
-				knows := c.Seen == old.Revision || c.Seen == 0 && old.EditedBy == e.By
+				knows := c.Seen == old.Revision || (c.Seen == 0 && old.EditedBy == e.By)
 				if may := c.Admin || old.Shared || old.Author == e.By; !knows || !may || old.Deleted() {
 					t.Fatalf("%s overwrote %+v with %+v", e.By, old, c)
 				}

@@ -189,7 +189,7 @@ func (v View) ResumeRecord(user, program string) *ResumeRecord {
 func (v View) ResumeRecords(user string) iter.Seq[*ResumeRecord] {
 	return func(yield func(*ResumeRecord) bool) {
 		for name, r := range v.programs.from(ProgramName{User: user}) {
-			if user != "" && name.User != user || !v.Hides(r.Experiment) && !yield(r) {
+			if (user != "" && name.User != user) || (!v.Hides(r.Experiment) && !yield(r)) {
 				return
 			}
 		}
@@ -219,13 +219,13 @@ func (c *ReportResume) apply(t *tx) Result {
 		return refused
 	case a.Rank(c.Node) > 0:
 		return refuse(Forbidden, message.New("state.results_not_of_rank_0", "attempt", a.Token))
-	case a.StartedAt.IsZero() || !a.Continues() && t.view().Predecessor(a) == nil:
+	case a.StartedAt.IsZero() || (!a.Continues() && t.view().Predecessor(a) == nil):
 		return refuse(Conflict, message.New("state.attempt_not_continued", "attempt", a.Token))
 	case a.Verdict == c.Verdict || a.Verdict == VerdictStartedOver:
 		return ok() // a duplicate, which must not restore a record that its owner has cleared
 	}
 	a.Verdict, a.Evidence = c.Verdict, c.Evidence
-	a.Proven = a.Proven || a.Discounted && a.Open() && c.Verdict == VerdictResumed
+	a.Proven = a.Proven || (a.Discounted && a.Open() && c.Verdict == VerdictResumed)
 	t.putAttempt(a)
 	e := t.experiment(a.Experiment)
 	if c.Verdict == VerdictStartedOver {

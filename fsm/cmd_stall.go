@@ -57,7 +57,7 @@ const (
 // restartsAfterStall reports whether an experiment whose attempt has just ended is requeued because
 // that attempt stalled. This uses no retry.
 func (t *tx) restartsAfterStall(e *Experiment, a *Attempt) bool {
-	if a.Class != ClassStalled || t.meta.version() >= Version18 && t.view().Spec(e).OnStall != StallRestart {
+	if a.Class != ClassStalled || (t.meta.version() >= Version18 && t.view().Spec(e).OnStall != StallRestart) {
 		return false
 	}
 	if e.StallsInRow >= maxStallsInRow || e.Stalls >= maxStalls {

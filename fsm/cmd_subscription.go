@@ -43,7 +43,7 @@ func Events() []Event {
 func (e Event) wanted(on []Event) bool {
 	named := false
 	for _, o := range on {
-		if o == e || o == EventEnded && e == EventFailed {
+		if o == e || (o == EventEnded && e == EventFailed) {
 			return true
 		}
 		named = named || o != EventEach

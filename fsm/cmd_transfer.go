@@ -30,7 +30,7 @@ func (v View) OwnedBy(user string) (o Owned) {
 		}
 	}
 	for p := range v.whole().PrivateProjects() {
-		if owner := cmp.Or(p.Owner, p.FormerOwner); owner == user || owner == "" && theirs[p.Name] && !shared[p.Name] {
+		if owner := cmp.Or(p.Owner, p.FormerOwner); owner == user || (owner == "" && theirs[p.Name] && !shared[p.Name]) {
 			o.Private = append(o.Private, p.Name)
 		}
 		delete(theirs, p.Name)

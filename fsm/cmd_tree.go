@@ -145,7 +145,7 @@ func (*WantTree) Kind() string { return "want-tree" }
 
 func (c *WantTree) apply(t *tx) Result {
 	tree := t.tree(c.Tree)
-	if tree == nil || c.Requested && !c.Admin && !t.view().MayUse(t.by, c.Tree) {
+	if tree == nil || (c.Requested && !c.Admin && !t.view().MayUse(t.by, c.Tree)) {
 		return refuse(NotFound, message.New("state.tree_not_found"))
 	}
 	for _, node := range c.Nodes {

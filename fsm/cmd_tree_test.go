@@ -42,7 +42,7 @@ func treeLab(t fataler) *lab {
 func (l *lab) as(by string, c fsm.Command, code string) fsm.Result {
 	l.t.Helper()
 	r := l.apply(fsm.Entry{By: by, Command: c})
-	if r.Refused() != (code != "") || code != "" && r.Message.Code() != "state."+code {
+	if r.Refused() != (code != "") || (code != "" && r.Message.Code() != "state."+code) {
 		l.t.Fatalf("%s by %s = %s, %q (%s); want %q", c.Kind(), by, r.Code, r.Message, r.Message.Code(), code)
 	}
 	return r

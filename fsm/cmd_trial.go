@@ -102,7 +102,7 @@ func (c *ScoreTrial) fits(s *Search) bool {
 	metricFits := c.Metric != "" && len(c.Metric) <= MaxMetricName && (s.Metric == "" || s.Metric == c.Metric)
 	goalFits := (c.Goal == Min || c.Goal == Max) && (s.Goal == "" || s.Goal == c.Goal)
 	firstCheckFits := c.FirstCheck >= 0 && (s.FirstCheck == 0 || s.FirstCheck == c.FirstCheck)
-	checksFit := len(c.Checks) <= MaxChecks && (len(c.Checks) == 0 || s.Stop != "" && c.FirstCheck > 0)
+	checksFit := len(c.Checks) <= MaxChecks && (len(c.Checks) == 0 || (s.Stop != "" && c.FirstCheck > 0))
 	return metricFits && goalFits && firstCheckFits && checksFit
 }
 

@@ -75,7 +75,7 @@ func (r *Results) refutes(name string, p Pattern) bool {
 // IsFallback is like metricname.IsFallback, but also considers the metric's values. r may be nil.
 func (r *Results) IsFallback(metric string) bool {
 	m := r.Find(metric)
-	return m != nil && m.Pattern == PerBatch || metricname.IsFallback(metric, r.Names())
+	return (m != nil && m.Pattern == PerBatch) || metricname.IsFallback(metric, r.Names())
 }
 
 func candidatesOf(runs []*Results) map[string]candidate {
@@ -126,7 +126,7 @@ func guess(runs []*Results, goal Goal, refuted func(name string, p Pattern) bool
 		r.Metric, r.Goal = next()
 	}
 	perBatch := all[byName.Metric].pattern == PerBatch
-	if r.Metric == "" || perBatch && metricname.IsFallback(r.Metric, names) {
+	if r.Metric == "" || (perBatch && metricname.IsFallback(r.Metric, names)) {
 		r = byName
 	}
 	r.Guessed = r.Metric != ""

@@ -92,7 +92,7 @@ func (w *witness) pauses(v fsm.View, e *fsm.Experiment) {
 			w.failf("I25: %+v is asked to pause, and is %s", a, v.Resumable(e))
 		}
 		if a.Class == fsm.ClassPaused {
-			if pauses++; a.StartedAt.IsZero() || a.Pause == nil && a.PauseWithdrawnAt.IsZero() {
+			if pauses++; a.StartedAt.IsZero() || (a.Pause == nil && a.PauseWithdrawnAt.IsZero()) {
 				w.failf("I25: %+v was paused without a request", a)
 			}
 		}
@@ -103,17 +103,17 @@ func (w *witness) pauses(v fsm.View, e *fsm.Experiment) {
 		}
 	}
 	mayBePaused := !e.Status.Ended() && lastRan != nil && lastRan.Class == fsm.ClassPaused
-	if e.Paused != nil && !mayBePaused || e.Pauses > pauses {
+	if (e.Paused != nil && !mayBePaused) || e.Pauses > pauses {
 		w.failf("I26: %+v counts as paused after %+v", e, lastRan)
 	}
-	if e.Spent > e.Served || time.Duration(e.Served) > served || e.Spent > 0 && e.Pauses == 0 {
+	if e.Spent > e.Served || time.Duration(e.Served) > served || (e.Spent > 0 && e.Pauses == 0) {
 		w.failf("I26: %+v ran for %v", e, served)
 	}
 	if e.AssignedAs != nil != (e.Status == fsm.Running && v.Version() >= fsm.Version17) {
 		w.failf("experiment %d is %s and was assigned as %v", e.ID, e.Status, e.AssignedAs)
 	}
 	kept := slices.DeleteFunc(v.Checkpoints(e.ID), func(k *fsm.Checkpoint) bool { return !k.Kept })
-	if len(kept) > 2 || e.Paused != nil && len(kept) == 0 && len(v.Checkpoints(e.ID)) > 0 {
+	if len(kept) > 2 || (e.Paused != nil && len(kept) == 0 && len(v.Checkpoints(e.ID)) > 0) {
 		w.failf("I26: %d checkpoints of %+v are kept", len(kept), e)
 	}
 }

@@ -288,7 +288,7 @@ type siblings struct {
 func (f *Forecaster) siblingsOf(b *Batch) (s siblings) {
 	for i := range min(b.Count, siblingScan) {
 		e := f.view.Experiment(b.Member(i))
-		if e == nil || e.Status == Pending && e.Attempts == 0 && e.Moved == NotMoved {
+		if e == nil || (e.Status == Pending && e.Attempts == 0 && e.Moved == NotMoved) {
 			break // sweeps start in order
 		}
 		a := f.view.Attempt(e.Token)

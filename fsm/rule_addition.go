@@ -172,7 +172,7 @@ func (c *Observe) apply(t *tx) Result {
 		t.strikeMismatch(a, c.Node, c.Mismatch)
 		t.setInvalid(a, c.Invalid)
 	}
-	mayReject := a.Addition != nil && a.Addition.Tentative || a.Mismatch && !a.Invalid.IsZero()
+	mayReject := (a.Addition != nil && a.Addition.Tentative) || (a.Mismatch && !a.Invalid.IsZero())
 	if !c.Rejected.IsZero() && a.Rejected.IsZero() && mayReject {
 		a.Rejected = c.Rejected
 		why := message.New("resume.stopping_to_fall_back")

@@ -49,7 +49,7 @@ func (t *tx) unusableProject(project string, admin bool) (Result, bool) {
 // overwrites rejects a save that would replace a revision that the caller has not seen. A caller
 // who specifies no revision may replace only their own save.
 func (t *tx) overwrites(a Authored, seen uint64) (Result, bool) {
-	if seen == a.Revision || seen == 0 && a.EditedBy == t.by {
+	if seen == a.Revision || (seen == 0 && a.EditedBy == t.by) {
 		return Result{}, false
 	}
 	return refuse(Outdated, message.New("report.changed_meanwhile", "user", a.EditedBy, "revision", a.Revision)), true

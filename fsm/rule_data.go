@@ -35,7 +35,7 @@ func isDataset(in Input) bool { return in.Kind == TreeDataset }
 // the remedy, or the zero message.
 func (v View) BlockedByData(e *Experiment) message.Message {
 	for _, in := range v.Spec(e).Inputs {
-		if !isDataset(in) || in.Optional || v.MayUse(e.User, in.Tree) && v.Unavailable(in).IsZero() {
+		if !isDataset(in) || in.Optional || (v.MayUse(e.User, in.Tree) && v.Unavailable(in).IsZero()) {
 			continue
 		}
 		switch d := v.datasetNamed(in.Dataset); {

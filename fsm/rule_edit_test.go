@@ -20,7 +20,7 @@ func TestEditsOfTwoPeople(t *testing.T) {
 		t.Errorf("tags %v", e().Tags)
 	}
 	digest := l.state.View().Digest()
-	if r := l.do(&fsm.Annotate{Experiments: []uint64{id}, Notes: ptr("mine"), Seen: seen}); r.Code != fsm.Outdated || l.state.View().Digest() == digest && e().Notes != "" {
+	if r := l.do(&fsm.Annotate{Experiments: []uint64{id}, Notes: ptr("mine"), Seen: seen}); r.Code != fsm.Outdated || (l.state.View().Digest() == digest && e().Notes != "") {
 		t.Errorf("an edit of what has changed: %+v, notes %q", r, e().Notes)
 	}
 	seen = e().EditTag()

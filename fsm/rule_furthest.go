@@ -25,7 +25,7 @@ func (v View) reportedExtent(a *Attempt) Extent {
 // IgnoredSave reports whether an attempt has trained from the beginning despite a checkpoint.
 func (a *Attempt) IgnoredSave() bool {
 	loadedNone := a.Takeover != nil && !a.Takeover.Loaded
-	return a.Verdict == VerdictStartedOver || loadedNone && !a.Takeover.At.IsZero()
+	return a.Verdict == VerdictStartedOver || (loadedNone && !a.Takeover.At.IsZero())
 }
 
 // stretch is a sequence of attempts in which each may have continued the one before.

@@ -85,7 +85,7 @@ func (n *Node) rarestModel(uuids []string) (rarest string, several bool) {
 		if !slices.Contains(uuids, g.UUID) {
 			continue
 		}
-		several = several || rarest != "" && g.Model() != rarest
+		several = several || (rarest != "" && g.Model() != rarest)
 		if rarest == "" || count[g.Model()] < count[rarest] {
 			rarest = g.Model()
 		}

@@ -60,7 +60,7 @@ func numbered(name, wanted string) bool {
 // before it was wiped.
 func (v View) NameOfAnother(n *Node, name string) bool {
 	for _, other := range v.nodes.all() {
-		itself := other.ID == n.ID || other.Removed && other.Mesh == n.Mesh
+		itself := other.ID == n.ID || (other.Removed && other.Mesh == n.Mesh)
 		if !itself && (other.Name == name || slices.Contains(other.Former, name)) {
 			return true
 		}

@@ -17,7 +17,7 @@ func (t *tx) fixTerms(e *Experiment, a *Attempt) {
 	resumable, slicing := v.Resumable(e), t.meta.Scheduling.TimeSlicing
 	e.AssignedAs = new(e.Priority)
 	// An owner who never asked for pauses, and has borrowed nothing, can still opt out at once.
-	e.StaysResumable = a.Borrowed || slicing && resumable == ResumableDeclared
+	e.StaysResumable = a.Borrowed || (slicing && resumable == ResumableDeclared)
 	a.Served, a.Spent = e.Served, e.Spent
 	a.High, a.Discounted = e.Priority >= High, slicing && resumable.OK()
 	a.Proven = a.Discounted && v.verdictOn(e) == VerdictResumed
@@ -48,7 +48,7 @@ func (t *tx) beginSlicing() {
 // that are no longer resumable.
 func (t *tx) reviewPauses() {
 	for _, old := range slices.Collect(t.view().Open("")) {
-		if old.Pause.Committed() || old.Pause == nil && !old.Discounted {
+		if old.Pause.Committed() || (old.Pause == nil && !old.Discounted) {
 			continue
 		}
 		resumable := t.view().Resumable(t.view().Experiment(old.Experiment)).OK()
@@ -80,7 +80,7 @@ func (a *Attempt) endsAs(c Class) Class {
 		return c
 	case !a.Preempting.IsZero():
 		return a.stoppedAs()
-	case a.Pause != nil || c == ClassPaused && !a.PauseWithdrawnAt.IsZero():
+	case a.Pause != nil || (c == ClassPaused && !a.PauseWithdrawnAt.IsZero()):
 		return ClassPaused
 	}
 	return ClassPreempted
@@ -177,5 +177,5 @@ func (v View) passed(newer, k *Checkpoint) bool {
 		restarted = a.Verdict == VerdictStartedOver || !a.Continues()
 	}
 	paused := v.Attempt(k.Token)
-	return resumed && !restarted || since > time.Duration(paused.Served)+paused.ran(newer.At)
+	return (resumed && !restarted) || since > time.Duration(paused.Served)+paused.ran(newer.At)
 }

@@ -112,7 +112,7 @@ func (t *tx) madeProgress(e *Experiment, a *Attempt) bool {
 		return false
 	}
 	known := t.view().Checkpoints(e.ID)
-	return a.Class == ClassPaused || len(known) > 0 && known[0].Token == a.Token
+	return a.Class == ClassPaused || (len(known) > 0 && known[0].Token == a.Token)
 }
 
 func without(list, gone []string) []string {

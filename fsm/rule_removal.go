@@ -115,7 +115,7 @@ func (t *tx) readmit(a *Access) message.Message {
 		return message.Message{}
 	}
 	p := t.person(a.User)
-	if a.Kind != AccessSession && t.by == a.User || a.From == FromProvider && p.Blocked {
+	if (a.Kind != AccessSession && t.by == a.User) || (a.From == FromProvider && p.Blocked) {
 		return ownerRemoved(a.User)
 	}
 	p.Removed = false

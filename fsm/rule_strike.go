@@ -86,7 +86,7 @@ func (t *tx) updateStrikes(e *Experiment, a *Attempt, spec *Spec) {
 		return
 	}
 	// Its share was too small, which is not the machine's fault.
-	if a.Share > 0 && a.Class == ClassGPUOOM || spec.Memory > 0 && a.Class == ClassHostOOM {
+	if (a.Share > 0 && a.Class == ClassGPUOOM) || (spec.Memory > 0 && a.Class == ClassHostOOM) {
 		return
 	}
 	if t.meta.version() < Version3 || len(a.Gang) > 0 || old == nil || old.Removed {
@@ -94,7 +94,7 @@ func (t *tx) updateStrikes(e *Experiment, a *Attempt, spec *Spec) {
 	}
 	n := *old
 	switch program := spec.Program(); {
-	case a.Class == ClassCompleted || !a.endedSoon() && !a.Class.Infrastructure():
+	case a.Class == ClassCompleted || (!a.endedSoon() && !a.Class.Infrastructure()):
 		if len(old.Strikes) == 0 {
 			return
 		}
@@ -111,7 +111,7 @@ func (t *tx) updateStrikes(e *Experiment, a *Attempt, spec *Spec) {
 			}
 			n.Strikes = append(n.Strikes, s)
 		}
-	case a.failedSoon() || a.Fault && a.endedSoon():
+	case a.failedSoon() || (a.Fault && a.endedSoon()):
 		t.strike(e, a.Node)
 		t.haltSweep(e, a)
 		return
@@ -150,7 +150,7 @@ func (a *Attempt) failedSoon() bool {
 // mayBeFixed reports whether a machine's new description suggests that earlier failures may be
 // fixed.
 func mayBeFixed(old, now *Node) bool {
-	return now.BootID != old.BootID || now.KitCode != old.KitCode || now.Kit && !old.Kit
+	return now.BootID != old.BootID || now.KitCode != old.KitCode || (now.Kit && !old.Kit)
 }
 
 // Program returns a name for the program that an experiment runs, which is the same for different

@@ -44,7 +44,7 @@ func (t *tx) setTimeLimit(e *Experiment, limit Duration, overrule bool) message.
 func (t *tx) promisedToOthers(e *Experiment, a *Attempt, limit Duration) message.Message {
 	v := t.view()
 	old := v.Spec(e).TimeLimit
-	if old == 0 || limit != 0 && limit <= old {
+	if old == 0 || (limit != 0 && limit <= old) {
 		return message.Message{}
 	}
 	if a.Backfill == BackfillLimit || a.Backfill == BackfillForecast {

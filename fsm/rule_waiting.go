@@ -44,7 +44,7 @@ func (v View) waitsSince(e *Experiment) (since time.Time, waits bool) {
 // queuedAt returns when an experiment entered the queue for its next start. Before Version6
 // it is derived from the end of the latest attempt.
 func (v View) queuedAt(e *Experiment) time.Time {
-	if v.Version() >= Version6 || e.Status != Pending && e.Status != Running {
+	if v.Version() >= Version6 || (e.Status != Pending && e.Status != Running) {
 		return e.QueuedAt
 	}
 	since := e.CreatedAt

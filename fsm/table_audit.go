@@ -187,7 +187,7 @@ func (t *tx) memberDeed(c Command, r Result) message.Message {
 	case *SetPerson:
 		switch {
 		case t.meta.version() < Version17:
-		case c.Subject != "" || c.SignsInAs != nil && *c.SignsInAs != "":
+		case c.Subject != "" || (c.SignsInAs != nil && *c.SignsInAs != ""):
 			return message.New("state.audit_bind", "user", c.Name)
 		case c.SignsInAs != nil:
 			return message.New("state.audit_unbind", "user", c.Name)

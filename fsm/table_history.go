@@ -71,7 +71,7 @@ const longestRun = 365 * 24 * time.Hour
 // long the work takes.
 func (t *tx) addSample(e *Experiment, a *Attempt) {
 	b := t.view().Batch(e.Batch)
-	if a.Class != ClassCompleted && a.Class != ClassTimeLimit || b.Spec.Interactive {
+	if (a.Class != ClassCompleted && a.Class != ClassTimeLimit) || b.Spec.Interactive {
 		return
 	}
 	s := sample{Ran: toMillis(t.view().worked(a)), Limit: toMillis(time.Duration(b.For(e).Spec.TimeLimit)), Memory: a.Load.Memory}

@@ -181,8 +181,8 @@ func (s *Search) Has(p Point) bool {
 func (s *Search) valid() bool {
 	isNew := s.Added == 0 && len(s.Points) == 0
 	hasMethod := s.Method == SearchTPE || s.Method == SearchRandom
-	hasStop := s.Stop == "" || s.Stop == StopMedian || s.Stop == StopHalving && s.Factor >= 2
-	hasGoal := s.Goal == Min || s.Goal == Max || s.Goal == "" && s.Metric == ""
+	hasStop := s.Stop == "" || s.Stop == StopMedian || (s.Stop == StopHalving && s.Factor >= 2)
+	hasGoal := s.Goal == Min || s.Goal == Max || (s.Goal == "" && s.Metric == "")
 	hasRanges := len(s.Ranges) > 0 && !slices.ContainsFunc(s.Ranges, func(r Range) bool { return !r.valid() })
 	return s.Trials >= 1 && s.Trials <= MaxBatch && isNew && s.FirstCheck >= 0 &&
 		hasMethod &&

@@ -163,7 +163,7 @@ func (v View) usageOf(a *Attempt, now time.Time, add func(UsageKey, Used)) {
 			p.used(began, now).spread(began, p.until(now), func(day Day, u Used) { add(of(day, p.Node), u) })
 		}
 	}
-	if !a.Open() && (!a.StartedAt.IsZero() || a.Class == ClassStartFailed && !a.Lacks) {
+	if !a.Open() && (!a.StartedAt.IsZero() || (a.Class == ClassStartFailed && !a.Lacks)) {
 		add(of(DayOf(a.EndedAt), a.Blamed().Node), Used{Ended: map[Class]int{a.Class: 1}})
 	}
 }
@@ -227,7 +227,7 @@ func (v View) UsedBy(e *Experiment, now time.Time) Used {
 			all.Add(p.used(e.began(a), now))
 		}
 	}
-	if e.Status == Pending || e.Status == Running && newest != nil && newest.StartedAt.IsZero() {
+	if e.Status == Pending || (e.Status == Running && newest != nil && newest.StartedAt.IsZero()) {
 		if since, waits := v.waitsSince(e); waits {
 			all.Waited += millisBetween(since, now)
 		}

@@ -130,7 +130,7 @@ func (w *witness) usage(v fsm.View) {
 	var want, got fsm.Used
 	for e := range v.Experiments() {
 		for a := range v.Attempts(e.ID) {
-			if a.StartedAt.IsZero() || e.Origin != "" && a.Number == 1 {
+			if a.StartedAt.IsZero() || (e.Origin != "" && a.Number == 1) {
 				continue
 			}
 			want.Starts++

@@ -131,7 +131,7 @@ func (c *Raise) apply(t *tx) Result {
 	if c.Version == now {
 		return ok() // a duplicate
 	}
-	if c.Version < now || c.Version > now+1 && c.Version < Version17 {
+	if c.Version < now || (c.Version > now+1 && c.Version < Version17) {
 		return refuse(Conflict, message.New("state.version_not_next", "now", now, "version", c.Version))
 	}
 	for next := now + 1; next <= c.Version; next++ {

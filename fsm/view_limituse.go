@@ -77,7 +77,7 @@ func (v View) WaitingNow() map[Subject]int64 {
 }
 
 func (s Subject) has(e *Experiment) bool {
-	return s.User != "" && s.User == e.User || s.Project != "" && s.Project == e.Project
+	return (s.User != "" && s.User == e.User) || (s.Project != "" && s.Project == e.Project)
 }
 
 // OverLimit returns a message naming the limit that a user would exceed by submitting count

@@ -189,7 +189,7 @@ func (v View) hidesDatasetIn(m message.Message) bool {
 	}
 	name := m.Text("dataset")
 	i := strings.LastIndexByte(name, '/')
-	return i < 0 || name[:i] != v.viewer && v.Dataset(DatasetName{Owner: name[:i], Name: name[i+1:]}) == nil
+	return i < 0 || (name[:i] != v.viewer && v.Dataset(DatasetName{Owner: name[:i], Name: name[i+1:]}) == nil)
 }
 
 func (v View) redactUsage(k UsageKey) UsageKey {

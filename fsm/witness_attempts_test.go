@@ -82,7 +82,7 @@ func proves(c fsm.Command, a *fsm.Attempt, p fsm.Part) bool {
 	case *fsm.Finish:
 		return c.Token == a.Token && c.Node == p.Node
 	case *fsm.Expire:
-		return c.Token == a.Token && (c.Node == p.Node || c.Node == "" && len(a.Gang) == 0)
+		return c.Token == a.Token && (c.Node == p.Node || (c.Node == "" && len(a.Gang) == 0))
 	case *fsm.Update:
 		return c.Node.ID == p.Node && c.Node.BootID != p.BootID
 	case *fsm.Remove:
@@ -117,13 +117,13 @@ func (w *witness) experiment(v fsm.View, e *fsm.Experiment, holders map[string]f
 	}
 	w.checkpoints(v, e)
 	w.pauses(v, e)
-	if open > 1 || open == 1 && !last.Open() {
+	if open > 1 || (open == 1 && !last.Open()) {
 		w.failf("I2: experiment %d has %d open attempts, the newest is %s", e.ID, open, last.State)
 	}
 	if (e.Status == fsm.Running) != (open == 1) {
 		w.failf("I6, I7: experiment %d is %s with %d open attempts", e.ID, e.Status, open)
 	}
-	if e.Attempts != number || last != nil && e.Token != last.Token {
+	if e.Attempts != number || (last != nil && e.Token != last.Token) {
 		w.failf("I1: experiment %d counts %d attempts up to %s, there are %d", e.ID, e.Attempts, e.Token, number)
 	}
 	if e.Failures > v.Spec(e).Retries || e.Losses > 10 || len(e.Downed) > 3 {
@@ -171,10 +171,10 @@ func (w *witness) attempt(a *fsm.Attempt) {
 	ready, open := 0, 0
 	for rank, p := range a.Parts() {
 		boot, started := w.starts[a.Token][p.Node]
-		if started != !p.StartedAt.IsZero() || p.BootID != boot || p.State() == fsm.AttemptStarted && !started {
+		if started != !p.StartedAt.IsZero() || p.BootID != boot || (p.State() == fsm.AttemptStarted && !started) {
 			w.failf("I6: rank %d of attempt %+v, and a Start was applied: %t, boot %q", rank, a, started, boot)
 		}
-		if p.Open() != (p.Class == "") || !p.Open() && !p.Class.Valid() || p.Open() != p.EndedAt.IsZero() {
+		if p.Open() != (p.Class == "") || (!p.Open() && !p.Class.Valid()) || p.Open() != p.EndedAt.IsZero() {
 			w.failf("I11: rank %d of attempt %+v", rank, a)
 		}
 		if before, ended := w.parts[a.Token][p.Node]; ended {
@@ -195,10 +195,10 @@ func (w *witness) attempt(a *fsm.Attempt) {
 	if !a.StartedAt.IsZero() != (ready == len(a.Parts())) {
 		w.failf("I6: %d parts are ready of %+v", ready, a)
 	}
-	if a.Open() != (open > 0) || a.State == fsm.AttemptAssigned && open < len(a.Parts()) {
+	if a.Open() != (open > 0) || (a.State == fsm.AttemptAssigned && open < len(a.Parts())) {
 		w.failf("L12: %d parts are open of %+v", open, a)
 	}
-	if a.Open() != (a.Class == "") || !a.Open() && !a.Class.Valid() || a.Open() != a.EndedAt.IsZero() {
+	if a.Open() != (a.Class == "") || (!a.Open() && !a.Class.Valid()) || a.Open() != a.EndedAt.IsZero() {
 		w.failf("I11: attempt %s is %s with class %q, ended at %s", a.Token, a.State, a.Class, a.EndedAt)
 	}
 	if a.Class == fsm.ClassCompleted && slices.ContainsFunc(a.Parts(), func(p fsm.Part) bool { return p.Class != fsm.ClassCompleted }) {

@@ -77,7 +77,7 @@ func TestDeletedFilesStayDeleted(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, m := range []*machine{a, b} {
-		if n, err := m.DeleteCopies(t.Context()); err != nil || n != 1 && m == b || len(m.kept(a.run)) > 0 {
+		if n, err := m.DeleteCopies(t.Context()); err != nil || (n != 1 && m == b) || len(m.kept(a.run)) > 0 {
 			t.Errorf("%s removed the copies of %d runs, %v; left: %v", m.id, n, err, m.kept(a.run))
 		}
 	}

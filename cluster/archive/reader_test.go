@@ -99,8 +99,8 @@ func TestFilesThatChangeUnderTheReader(t *testing.T) {
 				must(t, err)
 				got, err := io.ReadAll(f)
 				whole := string(got) == text[500_005:]
-				hasWrongError := err == nil && name != "shrinks" || c.wrong != nil && !errors.Is(err, c.wrong)
-				if !whole && hasWrongError || strings.ContainsAny(string(got), "AX") {
+				hasWrongError := (err == nil && name != "shrinks") || (c.wrong != nil && !errors.Is(err, c.wrong))
+				if (!whole && hasWrongError) || strings.ContainsAny(string(got), "AX") {
 					t.Errorf("read on: %d bytes, %v", len(got), err)
 				}
 			})

@@ -66,7 +66,7 @@ func TestSpoiledInputsAreNotInherited(t *testing.T) {
 			res, err := m.Restore(t.Context(), m.run, into, nil)
 			must(t, err)
 			got, err := os.ReadFile(filepath.Join(into, "progress"))
-			if err == nil && string(got) != state || slices.Contains(res.HeldBack, "progress") == (c.left == state) {
+			if (err == nil && string(got) != state) || slices.Contains(res.HeldBack, "progress") == (c.left == state) {
 				t.Errorf("restored %q: %+v", got, res)
 			}
 			if _, err := os.Stat(filepath.Join(into, "code/train.sh")); !errors.Is(err, os.ErrNotExist) || len(res.Deleted) > 0 {

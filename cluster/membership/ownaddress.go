@@ -24,7 +24,7 @@ type Place struct {
 // At returns the host:port at which the others reach a locally bound port.
 func (p Place) At(bound string) string {
 	host, port, err := net.SplitHostPort(bound)
-	if err != nil || IsAddress(host) && !p.Told {
+	if err != nil || (IsAddress(host) && !p.Told) {
 		return bound
 	}
 	return net.JoinHostPort(p.Host, port)

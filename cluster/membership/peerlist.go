@@ -58,7 +58,7 @@ func (r *PeerList) IsMember(node string) bool {
 			return !n.Removed
 		}
 	}
-	return vouched || servers != nil && servers(node)
+	return vouched || (servers != nil && servers(node))
 }
 
 // Join sets the sources of membership information.

@@ -308,7 +308,7 @@ func FinishMove(dir string, f membership.ClusterFile, now time.Time) error {
 	if there, err := exists(from); err != nil || !there {
 		return err
 	}
-	if have, err := exists(to); err != nil || !have && f.Phase == membership.PhaseMember {
+	if have, err := exists(to); err != nil || (!have && f.Phase == membership.PhaseMember) {
 		return errors.Join(err, atomicfile.Rename(from, to))
 	}
 	_, err := raftlog.Quarantine(dir, now, outdatedDir)

@@ -147,7 +147,7 @@ func (in *Inputs) Deleted(exists func(path string) bool, readlink func(path stri
 	}
 	paths := slices.Concat(in.Gone, in.Dirs)
 	for name, f := range in.Files {
-		if f.Origin == FromSubmission && (!f.Link || f.Target != "" && f.Target != readlink(name)) {
+		if f.Origin == FromSubmission && (!f.Link || (f.Target != "" && f.Target != readlink(name))) {
 			paths = append(paths, name)
 		}
 	}

@@ -77,7 +77,7 @@ func Retired(v fsm.View, token fsm.Token) bool {
 	}
 	// A retry gets the newest published checkpoint, and may get the files of the furthest attempt.
 	published := v.Checkpoints(a.Experiment)
-	servesRetry := len(published) > 0 && published[0].Token == token || isFurthest(v, a)
+	servesRetry := (len(published) > 0 && published[0].Token == token) || isFurthest(v, a)
 	return !servesRetry || v.Experiment(a.Experiment).Status == fsm.Completed
 }
 

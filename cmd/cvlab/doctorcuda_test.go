@@ -65,7 +65,7 @@ func TestDoctorTestsCUDA(t *testing.T) {
 		l.must(os.WriteFile(variables, []byte("LD_LIBRARY_PATH="+driver+"\n"+setting+"\n"), 0o644))
 		out, _, code := ana.cvlab("doctor")
 		expectText(t, "doctor with "+setting, out, want...)
-		if setting != "" && code != exitFailed || strings.Contains(out, "GPU 3") {
+		if (setting != "" && code != exitFailed) || strings.Contains(out, "GPU 3") {
 			t.Errorf("doctor with %s: exit code %d\n%s", setting, code, out)
 		}
 	}

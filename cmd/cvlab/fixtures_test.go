@@ -243,7 +243,7 @@ func TestFixturesOfARealMachineAreRejected(t *testing.T) {
 			scan := newFixtureScan()
 			scan.file(place, wrap([]byte(content)))
 			got := strings.Join(scan.found, "\n")
-			if !strings.Contains(got, want) || want == "" && got != "" {
+			if !strings.Contains(got, want) || (want == "" && got != "") {
 				t.Errorf("%s with %q: found %q, want %q", place, content, got, want)
 			}
 		}

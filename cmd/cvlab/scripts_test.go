@@ -136,7 +136,7 @@ func TestScriptsOutliveTheMachineTheyTalkTo(t *testing.T) {
 	waits := begin("wait.out", testProgram.path, "wait", word(quick), word(good), word(bad))
 	learns := begin("notebook.out", python, "-u", "notebook.py", word(good), word(bad))
 	l.eventually(3*time.Minute, "both to wait", func() bool {
-		return learns.ProcessState != nil || strings.Contains(said("wait.out"), "completed") && (strings.Contains(said("notebook.out"), "line ") || strings.Contains(said("notebook.out"), "Error"))
+		return learns.ProcessState != nil || (strings.Contains(said("wait.out"), "completed") && (strings.Contains(said("notebook.out"), "line ") || strings.Contains(said("notebook.out"), "Error")))
 	})
 	second.kill()
 	l.letGo()

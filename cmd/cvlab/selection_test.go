@@ -181,7 +181,7 @@ func (s selectionLab) change(t *testing.T) {
 		{"cancel 1-9 lr>0.4", "cancelled: 5\n"},
 		{"cancel --mine", "cancelled: 4, 6\n"},
 	} {
-		if out, errs, code := s.ana.cvlab(say("%s", c.line)...); out != c.want || code != 0 || errs != "" && !strings.HasPrefix(c.line, "priority") {
+		if out, errs, code := s.ana.cvlab(say("%s", c.line)...); out != c.want || code != 0 || (errs != "" && !strings.HasPrefix(c.line, "priority")) {
 			t.Errorf("cvlab %s: exit code %d, printed %q and %q; want only %q", c.line, code, out, errs, c.want)
 		}
 	}

@@ -181,7 +181,7 @@ func (r *recipe) expect(account providertest.Claims, want string) {
 	if me.User != "" {
 		got = fmt.Sprintf("%s as %s", me.User, me.Role)
 	}
-	if !strings.Contains(got, want) || me.User != "" && got != want {
+	if !strings.Contains(got, want) || (me.User != "" && got != want) {
 		r.t.Errorf("%v: want %q, got:\n%s", account, want, got)
 	}
 }

@@ -150,7 +150,7 @@ func TestARestartGoesUnnoticed(t *testing.T) {
 	for restarts := 0; ; restarts++ {
 		reads, writes := asked.Load(), submitted.Load()
 		l.eventually(60*time.Second, "answers from "+m.Name, func() bool {
-			return t.Failed() || asked.Load() > reads+10 && submitted.Load() > writes+10
+			return t.Failed() || (asked.Load() > reads+10 && submitted.Load() > writes+10)
 		})
 		if restarts == 3 {
 			break

@@ -119,7 +119,7 @@ func TestUpgradeFromTheFirstRelease(t *testing.T) {
 	case <-behind.Daemon().Ended:
 	case <-t.Context().Done():
 	}
-	if text, err := os.ReadFile(behind.Dir + ".log"); err != nil || !strings.Contains(string(text), "upgrade it and start it again") && !strings.Contains(string(text), "newer version of cvlab") {
+	if text, err := os.ReadFile(behind.Dir + ".log"); err != nil || (!strings.Contains(string(text), "upgrade it and start it again") && !strings.Contains(string(text), "newer version of cvlab")) {
 		t.Errorf("the machine left behind does not say what to do: %v", err)
 	}
 	l.env = nil

@@ -35,7 +35,7 @@ type site struct {
 func isTestCode(dir string) bool {
 	return slices.Contains([]string{"cmd/bench", "cmd/fsyncmutants", "cmd/internal/harness/lab", "executor/testlib/powerloss"}, dir) ||
 		slices.Contains([]string{"testdata", "node_modules"}, path.Base(dir)) ||
-		dir != "." && strings.HasPrefix(path.Base(dir), ".")
+		(dir != "." && strings.HasPrefix(path.Base(dir), "."))
 }
 
 type sourceFile struct {

@@ -108,7 +108,7 @@ func HasID(ctx context.Context, uid uint32) (name string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, findTime)
 	defer cancel()
 	line, err := ask(ctx, "getent", "passwd", strconv.FormatUint(uint64(uid), 10))
-	if exit, ended := errors.AsType[*exec.ExitError](err); errors.Is(err, exec.ErrNotFound) || ended && exit.ExitCode() == 2 {
+	if exit, ended := errors.AsType[*exec.ExitError](err); errors.Is(err, exec.ErrNotFound) || (ended && exit.ExitCode() == 2) {
 		return "", nil
 	}
 	if err != nil {

@@ -94,7 +94,7 @@ func (h host) detect() Support {
 func (h host) manager() (socket, top string) {
 	own := h.own[Unified]
 	// Any other group belongs to a manager such as Slurm, whose limits the attempts must not escape.
-	if ext := filepath.Ext(own); !h.hasSystemd() || ext != ".service" && ext != ".scope" {
+	if ext := filepath.Ext(own); !h.hasSystemd() || (ext != ".service" && ext != ".scope") {
 		return "", ""
 	}
 	for top = own; isGroup(filepath.Dir(top)); {
@@ -107,7 +107,7 @@ func (h host) manager() (socket, top string) {
 		// Without lingering, the instance kills its scopes at logout. That is acceptable only if
 		// the attempts would otherwise be below the instance as well.
 		lingers := has(h.root, "var/lib/systemd/linger/"+h.user)
-		if !isGroup(top) || !lingers && !strings.HasPrefix(own, top+"/") {
+		if !isGroup(top) || (!lingers && !strings.HasPrefix(own, top+"/")) {
 			return "", ""
 		}
 	}
@@ -129,7 +129,7 @@ func (h host) mayCreate(dir string) bool {
 	owner, ok := ownerOf(dir)
 	// Root in a user namespace has no rights to a directory whose owner is not mapped.
 	const unmapped = 65534
-	return ok && (owner == h.uid || h.uid == 0 && owner != unmapped)
+	return ok && (owner == h.uid || (h.uid == 0 && owner != unmapped))
 }
 
 func ownerOf(path string) (uid int, ok bool) {

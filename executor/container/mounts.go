@@ -55,7 +55,7 @@ func hasAutomounts(table []proc.Mount, dir string) bool {
 	var parent proc.Mount
 	found := false
 	for _, m := range table {
-		found = found || m.Type == "autofs" && subpath.Within(m.Point, dir)
+		found = found || (m.Type == "autofs" && subpath.Within(m.Point, dir))
 		if (m.Point == "/" || subpath.Within(dir, m.Point)) && len(m.Point) >= len(parent.Point) {
 			parent = m
 		}

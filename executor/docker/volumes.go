@@ -60,7 +60,7 @@ func parseVolume(o option) (v volume) {
 			return newOption(o.name, joinFields(append(fields, "source="+source)))
 		}
 	}
-	if !strings.HasPrefix(v.source, "/") && !strings.HasPrefix(v.source, ".") || v.target == "" {
+	if (!strings.HasPrefix(v.source, "/") && !strings.HasPrefix(v.source, ".")) || v.target == "" {
 		v.source = ""
 	}
 	return v
@@ -152,7 +152,7 @@ func (w *wrapper) linksOutOf(dir string) (targets []string) {
 	dir, _ = filepath.Abs(dir) // after an error it is in no run
 	dir, _ = filepath.EvalSymlinks(dir)
 	run, _ := filepath.EvalSymlinks(w.getenv("CVLAB_RUN_DIR"))
-	if dir == "" || !subpath.Within(dir, run) && !strings.Contains(dir, "/.views/") {
+	if dir == "" || (!subpath.Within(dir, run) && !strings.Contains(dir, "/.views/")) {
 		return nil
 	}
 	mounts, _ := proc.Self.Mounts() // without them, datasets use up the search

@@ -88,7 +88,7 @@ func (b *background) over(left []leftover, now time.Time) bool {
 		b.worked = now
 	}
 	b.remember(left, now)
-	return onlyPauses(left) || b.main.failed && !working || now.Sub(b.worked) >= b.limit
+	return onlyPauses(left) || (b.main.failed && !working) || now.Sub(b.worked) >= b.limit
 }
 
 // onlyPauses reports whether nothing but Podman's pause processes remains.
@@ -99,7 +99,7 @@ func onlyPauses(left []leftover) bool {
 // isPause reports whether a process only holds rootless Podman's user namespace. A command that
 // calls Podman itself may leave one behind. Podman starts another when it needs one.
 func isPause(s proc.Stat) bool {
-	return s.Name == "podman pause" || s.Name == "catatonit" && slices.Contains(s.Dir().Args(), "-P")
+	return s.Name == "podman pause" || (s.Name == "catatonit" && slices.Contains(s.Dir().Args(), "-P"))
 }
 
 // pause returns the delay until the next check.

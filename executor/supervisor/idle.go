@@ -35,7 +35,7 @@ func (i *idleness) warning() time.Duration { return min(5*time.Minute, i.limit/3
 // or the job last produced output.
 func (i *idleness) look(now, used time.Time, ticks uint64) idleStep {
 	computed := float64(ticks - min(i.ticks, ticks))
-	if i.at.IsZero() || computed >= busyShare*second*now.Sub(i.at).Seconds() && computed > 0 {
+	if i.at.IsZero() || (computed >= busyShare*second*now.Sub(i.at).Seconds() && computed > 0) {
 		used = now
 	}
 	if used.After(i.busy) {

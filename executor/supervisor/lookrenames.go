@@ -49,7 +49,7 @@ func (l *lookedRenames) look(now time.Time) (news bool) {
 		is := stamp{sys.Ino, info.Size(), info.ModTime()}
 		// A write updates both mtime and ctime, and a rename only ctime.
 		renamed := time.Unix(sys.Ctim.Unix()).After(info.ModTime())
-		if l.seen[e.Name()] == is || !renamed && now.Sub(info.ModTime()) < quietFor {
+		if l.seen[e.Name()] == is || (!renamed && now.Sub(info.ModTime()) < quietFor) {
 			continue
 		}
 		l.seen[e.Name()] = is

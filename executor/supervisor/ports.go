@@ -60,7 +60,7 @@ func hosts(s proc.Listener) []netip.Addr {
 // takes reports whether a socket could also receive a connection to host.
 func takes(s proc.Listener, host netip.Addr) bool {
 	a := s.Addr.Addr()
-	return a == host || a.IsUnspecified() && a.Is4() == host.Is4()
+	return a == host || (a.IsUnspecified() && a.Is4() == host.Is4())
 }
 
 // ownSockets returns the sockets in all that a process of the attempt has open.

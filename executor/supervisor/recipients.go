@@ -95,7 +95,7 @@ func (t tree) endFirst() (first, hold []*process) { return t.saving(t.root, nil)
 func (t tree) saving(pid int, parent *process) (first, hold []*process) {
 	for _, p := range t.children[pid] {
 		parentCatches := parent != nil && parent.caught.Has(unix.SIGTERM)
-		if parentCatches && (p.forkedBy(parent) || p.worker && !p.isRank(parent)) {
+		if parentCatches && (p.forkedBy(parent) || (p.worker && !p.isRank(parent))) {
 			continue // PyTorch's data loaders also have a handler
 		}
 		below := t.below(p.PID)
@@ -197,7 +197,7 @@ func (p *process) answersFor(atRisk []*process) bool {
 func (p *process) doesTheWorkOf(others []*process) bool {
 	gpu, busiest := load(others)
 	isBusiest := !p.waiting && !p.isShell() && p.Ticks > 2*busiest+second
-	return p.gpu || !gpu && isBusiest
+	return p.gpu || (!gpu && isBusiest)
 }
 
 // onlyLaunched reports whether a process certainly leaves the work to the others.

@@ -79,7 +79,7 @@ func FuzzParse(f *testing.F) {
 		if strings.ContainsAny(c.URL+c.From+strings.Join(c.To, ""), "\r\n") {
 			t.Errorf("%q puts a line break into %+v", text, c)
 		}
-		if c.Short() == "" || c.Kind == channel.Mail && len(c.To) == 0 {
+		if c.Short() == "" || (c.Kind == channel.Mail && len(c.To) == 0) {
 			t.Errorf("%q gives %+v", text, c)
 		}
 	})

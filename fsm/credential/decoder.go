@@ -34,7 +34,7 @@ func decoded(text string) string {
 
 // isPlain reports whether b decodes to itself, unless it is indentation.
 func isPlain(b byte) bool {
-	return b > '\'' && b < utf8.RuneSelf && b != '\\' || b == ' '
+	return (b > '\'' && b < utf8.RuneSelf && b != '\\') || b == ' '
 }
 
 // next decodes the byte or escape at an offset. The result is valid until the next call.
@@ -158,7 +158,7 @@ func (d *decoder) number(at, digits int, base byte) (n rune, end int) {
 // offset.
 func (d *decoder) endsInEscape(at int) bool {
 	rest := d.text[at:]
-	if len(rest) > maxEscape/4 || rest[0] != '\\' && rest[0] != '%' {
+	if len(rest) > maxEscape/4 || (rest[0] != '\\' && rest[0] != '%') {
 		return false
 	}
 	for _, b := range rest {

@@ -38,7 +38,7 @@ func IsFile(name string) bool {
 // credentials.
 func MayBeFile(name string) bool {
 	base := path.Base(name)
-	return contentPattern(base) != nil || !strings.Contains(base, ".") && suspicious().MatchString(base)
+	return contentPattern(base) != nil || (!strings.Contains(base, ".") && suspicious().MatchString(base))
 }
 
 // suspicious matches common names of key files and service credential files.

@@ -218,7 +218,7 @@ func FuzzMask(f *testing.F) {
 		for i, b := range shown {
 			inside := len(secret) >= LeastMasked && i >= len(before) && i < len(before)+len(secret)
 			isLineEnd := b == '\n' || b == '\r'
-			if b != '*' && (b != text[i] || inside && !isLineEnd) {
+			if b != '*' && (b != text[i] || (inside && !isLineEnd)) {
 				t.Fatalf("%q became %q", text, shown)
 			}
 		}

@@ -69,7 +69,7 @@ func GuessMainAmong(metrics []string, eligible func(name string) bool) (string, 
 		case eligible != nil && !eligible(c.name):
 		case kind != metricLoss && (repeated(c.name, metrics) || ofOneClass(c.name, c.words, families)):
 			unclear = true
-		case !unclear || kind != metricPartial && kind != metricVague:
+		case !unclear || (kind != metricPartial && kind != metricVague):
 			return c.name, goalOf(c.words)
 		}
 	}
@@ -110,7 +110,7 @@ func ofOneClass(name string, words []string, families map[string]int) bool {
 	if hasKind(words, wordMean) || strings.Contains(name, "@") {
 		return false
 	}
-	return strings.Contains(family, "class ?") || strings.Contains(family, "?") && families[family] >= many
+	return strings.Contains(family, "class ?") || (strings.Contains(family, "?") && families[family] >= many)
 }
 
 // Kinds of metrics, in the order in which they suit a goal.
@@ -155,7 +155,7 @@ func guessRank(words []string, split Split) []int {
 	}
 	// A task's own summary beats its parts: mIoU over IoU.road, WER over CER, loss over loss_bbox.
 	overlap := has("iou", "iu", "dice", "dsc") && !isLoss(words)
-	summary := has("map", "ap", "miou", "meaniou", "meaniu", "mdice", "wer", "total", "tot", "fid") || hasKind(words, wordMean) && (overlap || has("psnr"))
+	summary := has("map", "ap", "miou", "meaniou", "meaniu", "mdice", "wer", "total", "tot", "fid") || (hasKind(words, wordMean) && (overlap || has("psnr")))
 	detail := hasKind(words, wordDetail) && (!summary || !has("class"))
 	return []int{
 		split.preference(), order(detail), kindOfMetric(words), order(oneThreshold), order(!summary), order(has("ap")),

@@ -52,7 +52,7 @@ func Splits(names []string) []Split {
 		splits[i] = statedSplit(name, words[i])
 		stated[measured{stemOf(words[i]), splits[i]}] = true
 		heldOut = heldOut || splits[i].HeldOut()
-		scored = scored || splits[i] == SplitValidation && goalOf(words[i]) != "" && !isLoss(words[i])
+		scored = scored || (splits[i] == SplitValidation && goalOf(words[i]) != "" && !isLoss(words[i]))
 	}
 	for i := range names {
 		if splits[i] != SplitUnknown {
@@ -96,7 +96,7 @@ func statedSplit(name string, words []string) Split {
 	}
 	// Ultralytics and YOLOv5 write their validation scores under metrics/.
 	plain := split == SplitUnknown && (strings.HasPrefix(name, "metrics/") || strings.Contains(name, "/metrics/"))
-	if (plain || strings.HasPrefix(name, "train/metrics/") && strings.HasSuffix(name, ")")) && goalOf(words) == Max {
+	if (plain || (strings.HasPrefix(name, "train/metrics/") && strings.HasSuffix(name, ")"))) && goalOf(words) == Max {
 		return SplitValidation
 	}
 	return split

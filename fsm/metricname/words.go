@@ -111,7 +111,7 @@ func splitCamelCase(field string) []string {
 	var pieces []string
 	runes, start := []rune(field), 0
 	for i := 1; i < len(runes); i++ {
-		if unicode.IsUpper(runes[i]) && (!unicode.IsUpper(runes[i-1]) || i+1 < len(runes) && unicode.IsLower(runes[i+1])) {
+		if unicode.IsUpper(runes[i]) && (!unicode.IsUpper(runes[i-1]) || (i+1 < len(runes) && unicode.IsLower(runes[i+1]))) {
 			pieces, start = append(pieces, strings.ToLower(string(runes[start:i]))), i
 		}
 	}

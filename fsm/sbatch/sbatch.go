@@ -124,8 +124,8 @@ func directives(script string) iter.Seq[directive] {
 			number++
 			trimmed := strings.TrimSpace(line)
 			text, is := strings.CutPrefix(trimmed, "#SBATCH")
-			if !is || text != "" && !strings.ContainsRune(" \t-\u00a0", []rune(text)[0]) {
-				inBody = inBody || trimmed != "" && trimmed[0] != '#'
+			if !is || (text != "" && !strings.ContainsRune(" \t-\u00a0", []rune(text)[0])) {
+				inBody = inBody || (trimmed != "" && trimmed[0] != '#')
 				continue
 			}
 			d := directive{line: number, text: text}

@@ -22,7 +22,7 @@ type allowance struct {
 
 // room reports whether an experiment may use gpus additional GPUs.
 func (a *allowance) room(gpus int64, experiment uint64) bool {
-	return a.Allows(a.used+a.reserved+gpus) || a.reservedFor == experiment && a.Allows(a.used+gpus)
+	return a.Allows(a.used+a.reserved+gpus) || (a.reservedFor == experiment && a.Allows(a.used+gpus))
 }
 
 // counts reports whether a run uses the allowance.
@@ -74,7 +74,7 @@ func (s *survey) newAllowances() allowances {
 // allowancesOf returns the allowances that apply to a user's experiments in a project.
 func (d *demand) allowancesOf(user, project string) []*allowance {
 	s := &d.allowances
-	if s.used == nil || s.user == user && s.project == project {
+	if s.used == nil || (s.user == user && s.project == project) {
 		return s.last
 	}
 	var found []*allowance
@@ -134,7 +134,7 @@ func (b *batch) use(n *need, experiment uint64) {
 // mayReserve reports whether a visit could reserve part of a limit for an experiment. That affects
 // pauses and copies even while no GPU is free.
 func (p *pass) mayReserve(q *fsm.Queued) bool {
-	if p.demand.allowances.used == nil || q.Slots == 1 && !p.packed {
+	if p.demand.allowances.used == nil || (q.Slots == 1 && !p.packed) {
 		return false
 	}
 	return slices.ContainsFunc(p.demand.allowancesOf(q.User, q.Project), func(a *allowance) bool { return a.reservedFor == 0 })
@@ -197,7 +197,7 @@ func (p *pass) lendIdle(queue []*fsm.Queued) {
 	}
 	started := p.plan.started()
 	for _, q := range queue {
-		if p.placer.freeCards == 0 || p.most > 0 && len(p.plan.Assignments) >= p.most {
+		if p.placer.freeCards == 0 || (p.most > 0 && len(p.plan.Assignments) >= p.most) {
 			return
 		}
 		if p.demand.allowances.stopped[q.Workload] == nil || started[q.ID] || p.slicer.awaited[q.ID] != nil || p.stager.waits[q.ID] != nil || !p.mayBorrow(q) {
@@ -236,7 +236,7 @@ func (p *pass) lendIdle(queue []*fsm.Queued) {
 // swapWithin pauses runs that count against the limits at which an experiment waits, so that a user
 // whose trainings fill the limit can still run a test.
 func (p *pass) swapWithin(q *fsm.Queued, n *need, b *batch) {
-	if !p.slicer.mayPause(q) || p.borrows(q, n, b) && p.placer.find(q, n) != nil {
+	if !p.slicer.mayPause(q) || (p.borrows(q, n, b) && p.placer.find(q, n) != nil) {
 		return
 	}
 	// The paused runs free at least as many GPUs as the experiment takes.

@@ -66,7 +66,7 @@ func (d *demand) needOf(b *batch, q *fsm.Queued) *need {
 	if d.reserver.slicer.recipients[q.ID] != nil {
 		recipient = q.ID
 	}
-	spec, typical := b.spec, q.Ordinary || e.Attempts == 0 && e.Needs == nil && e.Data == nil
+	spec, typical := b.spec, q.Ordinary || (e.Attempts == 0 && e.Needs == nil && e.Data == nil)
 	if typical && b.need != nil && b.need.entries == entries && b.need.recipient == recipient {
 		return b.need
 	}

@@ -347,7 +347,7 @@ func (es *estimator) startIn(all *traces, id uint64) Estimate {
 		return Estimate{Basis: message.New("source.unknown_start")}
 	}
 	soonest, wait := all[early].starts(id), all[expected].starts(id)
-	if wait >= never || all[early].guess <= soonest && wait-soonest > vagueGap && wait/vagueRatio > soonest {
+	if wait >= never || (all[early].guess <= soonest && wait-soonest > vagueGap && wait/vagueRatio > soonest) {
 		return es.unknownStart(all, id)
 	}
 	var names []string
@@ -428,7 +428,7 @@ func (es *estimator) sweepEnd(all *traces, members []uint64, o Predictions) Esti
 			_, pending := o.Starts[id]
 			if end := all[s].ends(id); end < never {
 				last, ended = max(last, end), ended+1
-			} else if running || pending && !all[s].cut {
+			} else if running || (pending && !all[s].cut) {
 				return never
 			}
 		}

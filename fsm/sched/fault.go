@@ -161,11 +161,11 @@ func worksSince(v fsm.View, now time.Time, batch uint64, since time.Time) bool {
 	}
 	for i := range min(b.Count, siblings) {
 		e := v.Experiment(b.Member(i))
-		if e == nil || e.Status != fsm.Completed && e.Status != fsm.Running {
+		if e == nil || (e.Status != fsm.Completed && e.Status != fsm.Running) {
 			continue
 		}
 		a := v.Attempt(e.Token)
-		if a != nil && (a.EndedAt.After(since) || a.State == fsm.AttemptStarted && now.Sub(a.StartedAt) > fsm.SoonFailed) {
+		if a != nil && (a.EndedAt.After(since) || (a.State == fsm.AttemptStarted && now.Sub(a.StartedAt) > fsm.SoonFailed)) {
 			return true
 		}
 	}

@@ -92,7 +92,7 @@ func (s *survey) attainable(n *need, in input) bool {
 		}
 		if !s.copies.holds(m, in.locatedTree) {
 			h := in.Holder(m.ID)
-			if !sourced || s.copies.backsOff(h) && h.Failures >= mostFailures || s.copies.spaceOn(m, append(s.copies.missingOn(n, m), in)) > m.cacheRoom() {
+			if !sourced || (s.copies.backsOff(h) && h.Failures >= mostFailures) || s.copies.spaceOn(m, append(s.copies.missingOn(n, m), in)) > m.cacheRoom() {
 				continue
 			}
 		}

@@ -32,7 +32,7 @@ func (rs *reserver) slotOf(q *fsm.Queued, m *machine, c *card, runs []*run) slot
 		if !rs.makesWay(r, q, m) {
 			free, paused := rs.slicer.freeAt(r, q)
 			s.free, s.limit = max(s.free, free), max(s.limit, r.limit)
-			s.guessed = s.guessed || !paused && r.basis == forecast.BasisNone
+			s.guessed = s.guessed || (!paused && r.basis == forecast.BasisNone)
 		}
 	}
 	return s
@@ -194,7 +194,7 @@ func (rs *reserver) keep(q *fsm.Queued, slots []slot, promised time.Duration) *c
 			if r.backfill != fsm.BackfillForecast {
 				c.forecastBy = max(c.forecastBy, free)
 			}
-			c.pausable = c.pausable || !paused && (r.basis == forecast.BasisNone || free-rs.s.at > rs.s.pauses.slice)
+			c.pausable = c.pausable || (!paused && (r.basis == forecast.BasisNone || free-rs.s.at > rs.s.pauses.slice))
 		}
 	}
 	// A run may never write a checkpoint, so it must not enter where a latest start is promised.
@@ -244,7 +244,7 @@ func (rs *reserver) clear(q *fsm.Queued, slots []slot) bool {
 // starves reports whether later experiments could indefinitely take, piece by piece, the slots that
 // a need waits for.
 func (rs *reserver) starves(n *need) bool {
-	return n.large() || n.outsized || n.gpus > 0 && rs.s.packed
+	return n.large() || n.outsized || (n.gpus > 0 && rs.s.packed)
 }
 
 // keepFor reserves slots for the first pending experiment that would otherwise starve. Only one

@@ -189,7 +189,7 @@ func (c *card) measure(h *GPUHealth) {
 	switch {
 	case c.foreign || c.outside != nil:
 		c.tier = tierForeign
-	case h.Utilization > idleUse || h.MemoryUsed > c.total/100*idleMemory && !h.Shared:
+	case h.Utilization > idleUse || (h.MemoryUsed > c.total/100*idleMemory && !h.Shared):
 		c.tier = tierInUse
 	}
 }

@@ -62,7 +62,7 @@ func (fh *failureHistory) exclude(n *need, batch uint64, user string, spec *fsm.
 		x.snapshot = fh.view.Tree(id)
 	}
 	for _, m := range fh.mismatches {
-		if m.Tree == "" && m.Batch == batch || x.snapshot != nil && m.Tree == x.snapshot.ID {
+		if (m.Tree == "" && m.Batch == batch) || (x.snapshot != nil && m.Tree == x.snapshot.ID) {
 			x.mismatches = append(x.mismatches, m)
 		}
 	}
@@ -146,7 +146,7 @@ func modelsOf(v fsm.View, a *fsm.Attempt) (models []string) {
 func (n *need) couldUse(node *fsm.Node) bool {
 	m := &machine{Node: node}
 	m.addCards()
-	if m.NoExec || !n.admits(m) || n.usesSnapshot(m) && !incompatible(n.excluded.snapshot, node, n.gpus > 0).IsZero() {
+	if m.NoExec || !n.admits(m) || (n.usesSnapshot(m) && !incompatible(n.excluded.snapshot, node, n.gpus > 0).IsZero()) {
 		return false
 	}
 	return len(n.askedOf(m)) >= n.gpus && (n.gpus > 0 || m.CPUSlots > 0)
@@ -257,7 +257,7 @@ func (fh *failureHistory) unlikeFailures(n *need, batch uint64, err message.Mess
 	})
 	for i, x := range same {
 		for _, y := range same[:i] {
-			if x.node != y.node && (x.Model != y.Model || x.Mismatch != fsm.MismatchKernels && x.node.Platform != y.node.Platform) {
+			if x.node != y.node && (x.Model != y.Model || (x.Mismatch != fsm.MismatchKernels && x.node.Platform != y.node.Platform)) {
 				return []string{y.node.Name, x.node.Name}
 			}
 		}

@@ -99,7 +99,7 @@ func (sl *slicer) begin(queue []*fsm.Queued) {
 		if q.Ordinary || q.Paused == nil || q.Paused.For == 0 {
 			continue
 		}
-		if h := sl.recipients[q.Paused.For]; h != nil && len(h.runs) > 0 || s.now.Sub(q.Paused.Since) < settleTime {
+		if h := sl.recipients[q.Paused.For]; (h != nil && len(h.runs) > 0) || s.now.Sub(q.Paused.Since) < settleTime {
 			h, left := recipientOf(q.Paused.For), s.vacancyOf(q)
 			h.vacancies, h.level = append(h.vacancies, left), max(h.level, q.Priority)
 		}
@@ -163,7 +163,7 @@ func (sl *slicer) freedSlots(h *recipient) (slots []slot) {
 	s := sl.s
 	sl.gather()
 	expected := slices.DeleteFunc(slices.Clone(h.runs), func(r *run) bool {
-		return r.request.waiter != h.ID || !r.stopping && (r.victim == nil || s.pauses.doubtfulAt(r.victim, h.Slots) <= s.at)
+		return r.request.waiter != h.ID || (!r.stopping && (r.victim == nil || s.pauses.doubtfulAt(r.victim, h.Slots) <= s.at))
 	})
 	var freed []*card
 	for _, left := range h.vacancies {
@@ -271,7 +271,7 @@ func (sl *slicer) mayPause(q *fsm.Queued) bool {
 	if sl.anyBorrowed || sl.lowest < q.Priority {
 		return true
 	}
-	return sl.lowest == q.Priority && (sl.requesterOf(q, false).rank < sl.worst || q.Slots > 1 && !sl.reserver.keeping)
+	return sl.lowest == q.Priority && (sl.requesterOf(q, false).rank < sl.worst || (q.Slots > 1 && !sl.reserver.keeping))
 }
 
 // progress is how far pauses get a pending experiment.
@@ -295,7 +295,7 @@ func (sl *slicer) pauseFor(q *fsm.Queued, n *need, over []*allowance) progress {
 		return noPause
 	}
 	s, rs, h := sl.s, sl.reserver, sl.recipients[q.ID]
-	b := sl.requesterOf(q, q == rs.promised || !rs.keeping && rs.starves(n))
+	b := sl.requesterOf(q, q == rs.promised || (!rs.keeping && rs.starves(n)))
 	if h != nil {
 		h.requester = &b
 	} else if f := n.lastRefused; f != nil && over == nil && b.faresNoBetterThan(f) {
@@ -331,7 +331,7 @@ func (sl *slicer) pauseFor(q *fsm.Queued, n *need, over []*allowance) progress {
 		if v := r.victim; v != nil && !r.stopping && !sl.reclaims(r, b) && !v.chosen {
 			v.chosen, victims = true, append(victims, v)
 		}
-		if (r.victim != nil && r.victim.chosen || r.request.waiter == q.ID) && !slices.Contains(sl.awaited[q.ID], r.experiment) {
+		if ((r.victim != nil && r.victim.chosen) || r.request.waiter == q.ID) && !slices.Contains(sl.awaited[q.ID], r.experiment) {
 			sl.awaited[q.ID] = append(sl.awaited[q.ID], r.experiment)
 		}
 	}
@@ -414,7 +414,7 @@ func (sl *slicer) finish(anyWaits bool) {
 		sl.gather()
 	}
 	for _, r := range s.runs {
-		if r.request.waiter == 0 || r.stopping || sl.gathered && sl.keeps(r) {
+		if r.request.waiter == 0 || r.stopping || (sl.gathered && sl.keeps(r)) {
 			continue
 		}
 		r.request = (request{})

@@ -53,7 +53,7 @@ func incompatible(t *fsm.Tree, m *fsm.Node, gpu bool) message.Message {
 // took reports whether a machine has taken the first or the latest snapshot that resulted in a
 // tree, which may be nil. Having the same directory is not enough: with shared homes, all have it.
 func took(t *fsm.Tree, node string) bool {
-	return t != nil && (t.Taken.Node == node || t.CompleteOn(node) && t.Holder(node).Since.Equal(t.CreatedAt))
+	return t != nil && (t.Taken.Node == node || (t.CompleteOn(node) && t.Holder(node).Since.Equal(t.CreatedAt)))
 }
 
 // notBuiltFor returns the reason why an environment has no code for GPUs of a compute capability,

@@ -139,8 +139,8 @@ func (f *prefetcher) place(q *fsm.Queued) {
 	}
 	n := f.demand.needOf(b, q)
 	// Runs beyond a limit start only when others end, and can then take their slots.
-	if most := b.spec.MaxParallel; most > 0 && len(b.running)+f.siblings[b.id] >= most ||
-		n.gpus > 0 && slices.ContainsFunc(b.allowances, func(a *allowance) bool { return !a.room(f.extra[a]+n.gpusAtOnce(), q.ID) }) {
+	if most := b.spec.MaxParallel; (most > 0 && len(b.running)+f.siblings[b.id] >= most) ||
+		(n.gpus > 0 && slices.ContainsFunc(b.allowances, func(a *allowance) bool { return !a.room(f.extra[a]+n.gpusAtOnce(), q.ID) })) {
 		return
 	}
 	key := candidateKey{n, q.Priority == fsm.Urgent}

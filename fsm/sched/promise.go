@@ -104,12 +104,12 @@ func (s *survey) largestRuns() map[string]int64 {
 // priority that is waiting for GPUs.
 func (rs *reserver) noteWaiter(q *fsm.Queued, n *need) {
 	isSmallCPURun := n.gpus == 0 && !n.large() && !n.outsized
-	if isSmallCPURun || rs.first.Queued != nil && q.Priority < rs.first.Priority {
+	if isSmallCPURun || (rs.first.Queued != nil && q.Priority < rs.first.Priority) {
 		return
 	}
 	since := q.QueuedAt.Unix()
 	oldest, oldestLarge := rs.oldest.yieldsTo(since, q.ID), n.gpus > 0 && rs.waitedLonger(q, since)
-	if !oldest && !oldestLarge || !rs.s.possible(n) {
+	if (!oldest && !oldestLarge) || !rs.s.possible(n) {
 		return
 	}
 	if rs.first.Queued == nil {
@@ -127,7 +127,7 @@ func (rs *reserver) noteWaiter(q *fsm.Queued, n *need) {
 // take precedence once they have waited long, because the order alone might never bring them to the
 // front: periodically the oldest, and the oldest large one if no time limits bound its wait.
 func (rs *reserver) makePromise() {
-	if rs.s.view.Version() < fsm.Version7 || rs.first.Queued == nil || rs.promised != nil && rs.promised.Priority >= rs.first.Priority {
+	if rs.s.view.Version() < fsm.Version7 || rs.first.Queued == nil || (rs.promised != nil && rs.promised.Priority >= rs.first.Priority) {
 		return
 	}
 	slotsOf := func(w waiter) []slot {

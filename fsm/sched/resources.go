@@ -106,7 +106,7 @@ func (n *need) crowded(m *machine) bool {
 // noteShortage records whether a need that found no place could have slots but for cores or memory.
 // Smaller reservations could then pass it forever.
 func (pl *placer) noteShortage(n *need) {
-	lacksSlots := n.gpus > pl.freeCards || n.gpus == 0 && pl.freeSlots == 0
+	lacksSlots := n.gpus > pl.freeCards || (n.gpus == 0 && pl.freeSlots == 0)
 	if n.resources.IsZero() || n.probed || lacksSlots {
 		return
 	}
@@ -220,7 +220,7 @@ func (n *need) part(r fsm.Resources) float64 {
 // holdersOf returns the experiments that have reserved or claimed what a machine is short of.
 func (n *need) holdersOf(v match) (running, waiting []uint64) {
 	for _, r := range v.reserving {
-		if has := r.resources(); v.short.CPUs > 0 && has.CPUs > 0 || v.short.Memory > 0 && has.Memory > 0 {
+		if has := r.resources(); (v.short.CPUs > 0 && has.CPUs > 0) || (v.short.Memory > 0 && has.Memory > 0) {
 			running = append(running, r.experiment)
 		}
 	}

@@ -208,7 +208,7 @@ func (sim *simulation) requeuePaused(r *run, e fsm.Experiment, at time.Duration)
 
 	rank := s.pauses.ranker.Rank(q.Contender(), now)
 	i := slices.IndexFunc(sim.queue, func(o *fsm.Queued) bool {
-		return o.Priority < q.Priority || o.Priority == q.Priority && s.pauses.ranker.Rank(o.Contender(), now) > rank
+		return o.Priority < q.Priority || (o.Priority == q.Priority && s.pauses.ranker.Rank(o.Contender(), now) > rank)
 	})
 	if i < 0 {
 		i = len(sim.queue)

@@ -79,7 +79,7 @@ func (st *stager) stage(q *fsm.Queued, slots []slot) *staging {
 // await is like stage, and reports whether the experiment waits for the copy. A recipient and the
 // holder of the promise do not, because their GPUs are set aside only for a limited time.
 func (st *stager) await(q *fsm.Queued, n *need, slots []slot) bool {
-	if promise := st.s.promise; n.recipient != 0 || promise != nil && promise.Experiment == q.ID {
+	if promise := st.s.promise; n.recipient != 0 || (promise != nil && promise.Experiment == q.ID) {
 		return false
 	}
 	c := st.stage(q, slots)

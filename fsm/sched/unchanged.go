@@ -17,7 +17,7 @@ const forecastAge = time.Minute
 // free one. A copy that completes or fails changes the state, and so always causes a new plan.
 func Unchanged(before Input, plan Plan, now Input) bool {
 	passed, limits := now.Now.Sub(before.Now), now.Limits.orDefault()
-	isDue := passed >= forecastAge || plan.Wake > 0 && passed >= plan.Wake
+	isDue := passed >= forecastAge || (plan.Wake > 0 && passed >= plan.Wake)
 	if !plan.Empty() || before.View != now.View || isDue {
 		return false
 	}
@@ -32,7 +32,7 @@ func Unchanged(before Input, plan Plan, now Input) bool {
 	}
 	same := func(a, b GPUHealth) bool {
 		const step = 64 << 20
-		hasSameMemory := whole[a.UUID] || a.MemoryTotal == b.MemoryTotal && a.MemoryUsed/step == b.MemoryUsed/step
+		hasSameMemory := whole[a.UUID] || (a.MemoryTotal == b.MemoryTotal && a.MemoryUsed/step == b.MemoryUsed/step)
 		return a.UUID == b.UUID && a.State == b.State && a.Foreign == b.Foreign && a.Outside.like(b.Outside) && hasSameMemory
 	}
 	for n := range now.View.Nodes() {

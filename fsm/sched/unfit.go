@@ -56,7 +56,7 @@ func (n *need) unfitNodes(matches []match) message.Message {
 	unfit := 0
 	allLackKit := true
 	for _, v := range matches {
-		if v.fits() || n.nodeID != "" && v.ID != n.nodeID {
+		if v.fits() || (n.nodeID != "" && v.ID != n.nodeID) {
 			continue
 		}
 		unfit++

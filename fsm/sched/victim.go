@@ -56,7 +56,7 @@ func (pm *pauseModel) newVictim(r *run) *victim {
 	v := &victim{run: r}
 	if a := r.attempt; a != nil {
 		v.e = pm.view.Experiment(r.experiment)
-		v.pausable = pm.view.Pausable(a) || r.assigned && pm.view.ResumableIn(v.e, r.batch).OK()
+		v.pausable = pm.view.Pausable(a) || (r.assigned && pm.view.ResumableIn(v.e, r.batch).OK())
 		v.reclaimable = pm.view.Reclaimable(a, pm.clock.began) && !v.e.Cancelling
 	} else {
 		v.e = r.queued.Experiment
@@ -298,8 +298,8 @@ func (sl *slicer) cost(b requester, want int, slots ...slot) score {
 			}
 			counted, gpus, best, wait = append(counted, r), gpus+r.gpus, min(best, v.rank), max(wait, sl.waitClass(v))
 			killed = killed || v.reclaimable
-			wasAsked := r.request.waiter != 0 || r.attempt != nil && !r.attempt.PauseWithdrawnAt.IsZero()
-			ignored = ignored || v.every == 0 && wasAsked
+			wasAsked := r.request.waiter != 0 || (r.attempt != nil && !r.attempt.PauseWithdrawnAt.IsZero())
+			ignored = ignored || (v.every == 0 && wasAsked)
 			if !sl.mustReturn(v, b) {
 				entitled, priority = true, max(priority, v.e.Standing())
 			}

@@ -14,7 +14,7 @@ import (
 // current machines and limits.
 func (ex *explainer) waited(e *fsm.Experiment) []message.Message {
 	a := ex.s.view.Attempt(e.Token)
-	if a == nil || a.StartedAt.IsZero() || e.Origin != "" && a.Number == 1 {
+	if a == nil || a.StartedAt.IsZero() || (e.Origin != "" && a.Number == 1) {
 		return nil
 	}
 	from, to := a.StartedAt.Add(-time.Duration(a.Waited)*time.Millisecond), a.AssignedAt
@@ -123,7 +123,7 @@ func (h *waitHistory) explain(from, to time.Time) []message.Message {
 	var users []string
 	var later []uint64
 	for e := range h.view.Experiments() {
-		if e == h.experiment || e.Status.Ended() && e.EndedAt.Before(from) || e.CreatedAt.After(to) {
+		if e == h.experiment || (e.Status.Ended() && e.EndedAt.Before(from)) || e.CreatedAt.After(to) {
 			continue
 		}
 		for a := range h.view.Attempts(e.ID) {
@@ -148,7 +148,7 @@ func (h *waitHistory) explain(from, to time.Time) []message.Message {
 
 func (h *waitHistory) competes(a *fsm.Attempt) bool {
 	return slices.ContainsFunc(a.Parts(), func(p fsm.Part) bool {
-		return len(p.GPUs) == 0 && h.suitable[p.Node] != nil || slices.ContainsFunc(p.GPUs, func(uuid string) bool { return h.suitable[uuid] != nil })
+		return (len(p.GPUs) == 0 && h.suitable[p.Node] != nil) || slices.ContainsFunc(p.GPUs, func(uuid string) bool { return h.suitable[uuid] != nil })
 	})
 }
 

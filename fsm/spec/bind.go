@@ -59,7 +59,7 @@ func bindingsOf(s *fsm.Spec, sets []string) (all []binding) {
 // isOwnKey reports whether a config key is meant for cvlab, even if the program has an option of
 // that name.
 func isOwnKey(s *fsm.Spec, key string) bool {
-	return key == "project" || key == "run_name" || s.Sbatch && key == ArrayKey
+	return key == "project" || key == "run_name" || (s.Sbatch && key == ArrayKey)
 }
 
 // WithOptions returns a spec whose command passes on the keys of sets: a placeholder replaces the
@@ -69,7 +69,7 @@ func isOwnKey(s *fsm.Spec, key string) bool {
 func WithOptions(s *fsm.Spec, sets []string, got Received) *fsm.Spec {
 	for _, b := range bindingsOf(s, sets) {
 		c := cmdline.Parse(s)
-		if c.Inner > 0 && !b.harmless || !placeholder().MatchString("{"+b.key+"}") {
+		if (c.Inner > 0 && !b.harmless) || !placeholder().MatchString("{"+b.key+"}") {
 			continue
 		}
 		edits := b.edits(c, usesKey(s, b.key), got)
@@ -133,7 +133,7 @@ var truthWord = lazyregexp.New(`^(?i:true|false|yes|no|on|off|[01])$`)
 // replace returns the edit that gives an argument the value of a key, or false if none is safe.
 func (b binding) replace(a cmdline.Argument) (usertext.Edit, bool) {
 	values := a.OwnValues()
-	isFlag := !a.Joined && (len(values) == 0 || b.boolean && !truthWord().MatchString(values[0].Text))
+	isFlag := !a.Joined && (len(values) == 0 || (b.boolean && !truthWord().MatchString(values[0].Text)))
 	switch name := cmdline.CanonicalKey(a.Name); {
 	case isFlag && b.boolean:
 		named := strings.TrimPrefix(name, "no_") == strings.TrimPrefix(cmdline.CanonicalKey(b.key), "no_")
@@ -203,7 +203,7 @@ func UnusedInClone(s, old *fsm.Spec, ordinal int) []string {
 	now, _ := Flat(s, 0)
 	for _, p := range now {
 		isNew := !slices.ContainsFunc(before, func(o fsm.Param) bool { return o.Key == p.Key })
-		if (isNew && old.Chosen(ordinal) || slices.Contains(old.Unused, p.Key)) && !isOwnKey(s, p.Key) {
+		if ((isNew && old.Chosen(ordinal)) || slices.Contains(old.Unused, p.Key)) && !isOwnKey(s, p.Key) {
 			keys = append(keys, p.Key)
 		}
 	}
@@ -244,11 +244,11 @@ func MayReadConfig(s *fsm.Spec) bool {
 		return false
 	}
 	found := len(s.Unused) > 0
-	flatten(root, "", func(key string, _ *yamldoc.Value) { found = found || !isOwnKey(s, key) && !usesKey(s, key) })
+	flatten(root, "", func(key string, _ *yamldoc.Value) { found = found || (!isOwnKey(s, key) && !usesKey(s, key)) })
 	return found
 }
 
 // SourceReadsConfig reports whether source code refers to the config file of its run.
 func SourceReadsConfig(text string) bool {
-	return strings.Contains(text, "CVLAB_CONFIG") || strings.Contains(text, "CVLAB_RUN_DIR") && strings.Contains(text, ConfigFile)
+	return strings.Contains(text, "CVLAB_CONFIG") || (strings.Contains(text, "CVLAB_RUN_DIR") && strings.Contains(text, ConfigFile))
 }

@@ -270,7 +270,7 @@ func (f *filler) usualDataset(agent, part string) string {
 	}
 	all := f.get("dataset")
 	namesDataset := all != nil && !all.IsNull()
-	if agent != usualAgent || namesDataset && (!all.IsMap() || len(all.Pairs) > 0) {
+	if agent != usualAgent || (namesDataset && (!all.IsMap() || len(all.Pairs) > 0)) {
 		return ""
 	}
 	return splitOf(usualDataset, part)

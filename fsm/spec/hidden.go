@@ -320,5 +320,5 @@ func SecretValues(s *fsm.Spec) (credentials, others []string) {
 func Reveals(s *fsm.Spec, secret Secret) bool {
 	own := *s
 	return slices.ContainsFunc(Secrets(s), func(x Secret) bool { return x.Text == secret.Text }) ||
-		len(secret.Text) >= leastHidden && slices.ContainsFunc(written(&own), func(text *string) bool { return strings.Contains(*text, secret.Text) })
+		(len(secret.Text) >= leastHidden && slices.ContainsFunc(written(&own), func(text *string) bool { return strings.Contains(*text, secret.Text) }))
 }

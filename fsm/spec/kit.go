@@ -99,7 +99,7 @@ func (c kitCheck) check(found *kitFindings) (logger bool) {
 	logger = len(agents) == 0
 	for _, name := range agents {
 		agent := c.kit.Agents[name]
-		logger = logger || agent.Asks("logger") && !agent.Writes
+		logger = logger || (agent.Asks("logger") && !agent.Writes)
 		if !slices.Contains(kitinfo.ResumingAgents(), name) {
 			found.restarting = append(found.restarting, name)
 		}
@@ -134,7 +134,7 @@ func (c kitCheck) missing(a kitinfo.Agent) []string {
 // lacks reports whether a key is absent or empty.
 func (c kitCheck) lacks(key string) bool {
 	v := c.get(key)
-	return v == nil || v.IsNull() || v.IsScalar() && v.Text == ""
+	return v == nil || v.IsNull() || (v.IsScalar() && v.Text == "")
 }
 
 // get returns the value of a dotted key, or nil if there is none.
@@ -268,7 +268,7 @@ func ReadsKitData(s *fsm.Spec, entries []string) bool {
 	flatten(root, "", func(key string, v *yamldoc.Value) {
 		for _, choice := range listOf(v) {
 			downloads := kitinfo.LibraryOf("dataset").Has(componentName(choice.Text)) || strings.Contains(strings.ToLower(choice.Text), "download=true")
-			local = local || strings.HasPrefix(key+".", "dataset.") && componentName(choice.Text) != "" && !downloads
+			local = local || (strings.HasPrefix(key+".", "dataset.") && componentName(choice.Text) != "" && !downloads)
 		}
 	})
 	return local

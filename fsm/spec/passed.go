@@ -93,7 +93,7 @@ func (p *Passed) observed(key string, got Received) *Parameter {
 	for _, a := range p.args[name] {
 		text := strings.Join(cmdline.Texts(a.OwnValues()), " ")
 		composed := strings.Contains(text, "{") && placeholder().FindString(text) != text // as in runs/{name}
-		if composed || started && p.command.Calls[a.Call].Program != got.Program {
+		if composed || (started && p.command.Calls[a.Call].Program != got.Program) {
 			return nil
 		}
 	}

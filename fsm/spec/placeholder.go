@@ -222,7 +222,7 @@ func warnPlaceholders(s *fsm.Spec, root *yamldoc.Value, r *report) {
 			warn(Problem{Key: blockKey + ".command", Message: message.New("config.unknown_placeholder", "key", message.Clip(a.key, 60)), Hint: message.New("config.hint_nearest_placeholder", "key", near)})
 		}
 	}
-	if len(s.Axes) == 0 && s.Search == nil || mentionsConfig(s) {
+	if (len(s.Axes) == 0 && s.Search == nil) || mentionsConfig(s) {
 		return
 	}
 	unused := func(key string, count int) {

@@ -37,7 +37,7 @@ func readHostMemory(b *block, v *yamldoc.Value) error {
 	text := strings.TrimSpace(v.Text)
 	n, ok := units.SizeOf(text)
 	switch {
-	case ok && n == 0 || slices.Contains([]string{"0", "none"}, strings.ToLower(text)):
+	case (ok && n == 0) || slices.Contains([]string{"0", "none"}, strings.ToLower(text)):
 		return nil
 	case units.PlainNumber().MatchString(text):
 		return message.Err("config.size_without_unit", "value", text)

@@ -114,7 +114,7 @@ func Fingerprint(s *fsm.Spec, files map[string]string) string {
 		}
 	}
 	for _, p := range paths {
-		if all && cmdline.IsScript(p) || slices.ContainsFunc(named, func(name string) bool { return path.Base(name) == path.Base(p) }) {
+		if (all && cmdline.IsScript(p)) || slices.ContainsFunc(named, func(name string) bool { return path.Base(name) == path.Base(p) }) {
 			parts = append(parts, p, files[p])
 		}
 	}

@@ -123,7 +123,7 @@ func (k *searched) unusable(root *yamldoc.Value, before []searched, named bool) 
 // the config lacks are added.
 func chosenTrial(s *fsm.Spec, ordinal int) (*renderer, error) {
 	point := s.Search.Point(ordinal)
-	if ordinal < 0 || ordinal >= s.Search.Trials || point != nil && !s.Search.Has(point) {
+	if ordinal < 0 || ordinal >= s.Search.Trials || (point != nil && !s.Search.Has(point)) {
 		return nil, fmt.Errorf("the search has no trial %d", ordinal)
 	}
 	r := &renderer{text: s.Config, kit: s.NeedsKit()}

@@ -55,7 +55,7 @@ func TestTextsAsPeopleSaveThem(t *testing.T) {
 					notes = append(notes, w.String())
 				}
 			}
-			if all := strings.Join(notes, "\n"); !strings.Contains(all, c.note) || c.note == "" && all != "" {
+			if all := strings.Join(notes, "\n"); !strings.Contains(all, c.note) || (c.note == "" && all != "") {
 				t.Errorf("notes %q, want %q", all, c.note)
 			}
 		})

@@ -92,5 +92,5 @@ func setRunsAside(dataDir, clusterID string) error {
 
 func hasEntries(dir string) bool {
 	entries, err := os.ReadDir(dir)
-	return len(entries) > 0 || err != nil && !errors.Is(err, fs.ErrNotExist)
+	return len(entries) > 0 || (err != nil && !errors.Is(err, fs.ErrNotExist))
 }

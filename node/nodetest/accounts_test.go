@@ -234,7 +234,7 @@ func processes(t *testing.T, m *nodetest.Node) []string {
 		}
 		life, err := supervisor.ReadLife(dir)
 		// Still starting.
-		for errors.Is(err, supervisor.ErrBlank) || err == nil && life.Job.PID == 0 {
+		for errors.Is(err, supervisor.ErrBlank) || (err == nil && life.Job.PID == 0) {
 			<-time.After(10 * time.Millisecond)
 			life, err = supervisor.ReadLife(dir)
 		}

@@ -98,13 +98,13 @@ func (l programLab) want(c continuation, weights string) api.Detail {
 	l.t.Helper()
 	d := l.run(c.command, api.AddRequest{OnResume: c.onResume})
 	last, output := d.Attempts[len(d.Attempts)-1], l.Output(d.ID)
-	if !regexp.MustCompile(c.added).MatchString(last.Added) || last.Added != "" && !strings.HasPrefix(output, "cvlab: "+last.Added+"\n") {
+	if !regexp.MustCompile(c.added).MatchString(last.Added) || (last.Added != "" && !strings.HasPrefix(output, "cvlab: "+last.Added+"\n")) {
 		l.t.Errorf("added %q, want %q, also first in:\n%s", last.Added, c.added, output)
 	}
 	if d.Restart == nil || d.Restart.State != c.state || len(d.Attempts) != max(2, c.attempts) {
 		l.t.Fatalf("%d attempts and %+v, want %s:\n%s", len(d.Attempts), d.Restart, c.state, output)
 	}
-	if got := l.epochs(d.ID); got != c.epochs || strings.HasSuffix(got, "6") && l.weights(d.ID) != weights {
+	if got := l.epochs(d.ID); got != c.epochs || (strings.HasSuffix(got, "6") && l.weights(d.ID) != weights) {
 		l.t.Errorf("trained the epochs %s, want %s and %s:\n%s", got, c.epochs, weights, output)
 	}
 	if c.state != api.Resumed && d.Restart.Fetch != fmt.Sprintf("cvlab get %d --attempt 1", d.ID) {

@@ -394,7 +394,7 @@ func TestQuietRunsRaiseNoAlarm(t *testing.T) {
 		a, e := l.attempts(id)[0], l.Nodes[0].View().Experiment(id)
 		// On a slow machine the control may take five times as long as the validation.
 		late := name == "validation seen before" && a.StallReported > fsm.Duration(15*time.Second)
-		if a.StallReported != 0 && !late || e.Status != fsm.Running {
+		if (a.StallReported != 0 && !late) || e.Status != fsm.Running {
 			t.Errorf("%s: %s, reported as stalled after %s", name, e.Status, time.Duration(a.StallReported))
 		}
 	}

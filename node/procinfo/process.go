@@ -93,7 +93,7 @@ func dataDirOf(pid int) string {
 func unitOf(groups string) (unit string, user bool) {
 	for line := range strings.Lines(groups) {
 		f := strings.SplitN(strings.TrimSpace(line), ":", 3)
-		if len(f) < 3 || f[1] != "" && f[1] != "name=systemd" {
+		if len(f) < 3 || (f[1] != "" && f[1] != "name=systemd") {
 			continue
 		}
 		for dir := f[2]; dir != "/" && dir != "."; dir = path.Dir(dir) {

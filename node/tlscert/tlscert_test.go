@@ -173,7 +173,7 @@ func TestNames(t *testing.T) {
 		"*.uni.example":                           "",
 	} {
 		c := &Store{given: &tls.Certificate{Leaf: &x509.Certificate{DNSNames: strings.Fields(names)}}}
-		if got := c.Name(own); got != want || want != "" && !c.Covers(want) || c.Covers("other.example") {
+		if got := c.Name(own); got != want || (want != "" && !c.Covers(want)) || c.Covers("other.example") {
 			t.Errorf("a certificate for %s: the name is %q, want %q", names, got, want)
 		}
 	}

@@ -65,7 +65,7 @@ func (w *Worker) missingPath(token fsm.Token, t *task, o outcome.Outcome, tail [
 // orShortage attributes a failure to the shortage of memory or disk space that caused it, if any.
 func (w *Worker) orShortage(ctx context.Context, token fsm.Token, x executor.Exit, tail []byte, o outcome.Outcome) outcome.Outcome {
 	a, spec := w.replica.SpecOf(token)
-	if a == nil || spec.Interactive && o.Class == fsm.ClassUserError { // a shell's last exit code
+	if a == nil || (spec.Interactive && o.Class == fsm.ClassUserError) { // a shell's last exit code
 		return o
 	}
 	if o.Class == fsm.ClassGPUOOM && x.Reason == supervisor.ReasonExited && w.o.Crowding != nil {
@@ -92,7 +92,7 @@ func (w *Worker) orStall(ctx context.Context, token fsm.Token, tail []byte, o ou
 	}
 	waited, found := outcome.CollectiveTimeout(tail)
 	restart := s.OnStall == fsm.StallRestart
-	if !found || !restart && w.replica.View().Version() < fsm.Version18 { // those restart after any stall
+	if !found || (!restart && w.replica.View().Version() < fsm.Version18) { // those restart after any stall
 		return o
 	}
 	if restart && waited > 0 && a.StallReported == 0 { // otherwise the owner hears of the failure

@@ -107,7 +107,7 @@ func (p *pauser) serve(ctx context.Context, a *fsm.Attempt, t *task, w *pauseWai
 		return pausePoll
 	}
 	saved := p.savedBy(a)
-	t.protected.Store(saved.Protected && w.since.precedes(saved) || saved.Path == "" && a.Rank(p.replica.ID()) > 0)
+	t.protected.Store((saved.Protected && w.since.precedes(saved)) || (saved.Path == "" && a.Rank(p.replica.ID()) > 0))
 	limited, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
 	r, err := p.replica.Propose(limited, &fsm.ConfirmPause{Token: a.Token, Node: p.replica.ID()})
@@ -126,7 +126,7 @@ func (p *pauser) ready(a *fsm.Attempt, w *pauseWait) bool {
 	published, written := p.newer(a, w.since)
 	follows := a.Rank(p.replica.ID()) > 0
 	hasSaved := published || written
-	if follows && !slices.Contains(a.Pause.Ready, a.Node) || !follows && !hasSaved {
+	if (follows && !slices.Contains(a.Pause.Ready, a.Node)) || (!follows && !hasSaved) {
 		return false
 	}
 	if w.found.IsZero() {
@@ -134,16 +134,16 @@ func (p *pauser) ready(a *fsm.Attempt, w *pauseWait) bool {
 	}
 	saved, waited := p.savedBy(a), time.Since(w.found)
 	if follows { // most other ranks write nothing, but some write their own shards
-		return written || !saved.Saving && (saved.Written.Before(a.StartedAt) || waited >= shardWait)
+		return written || (!saved.Saving && (saved.Written.Before(a.StartedAt) || waited >= shardWait))
 	}
-	if at := p.progressOf(a); at.Fraction >= 1 || at.Epochs > 0 && at.Epoch == at.Epochs {
+	if at := p.progressOf(a); at.Fraction >= 1 || (at.Epochs > 0 && at.Epoch == at.Epochs) {
 		if waited < finishWait && (!written || time.Since(saved.Written) < finishWait) {
 			return false
 		}
 	}
 	// The next attempt prefers a published checkpoint. A publication alone may be the first file of
 	// a larger save.
-	return written && (published || w.since.published == 0) || waited >= agreeWait
+	return (written && (published || w.since.published == 0)) || waited >= agreeWait
 }
 
 func (p *pauser) mark(a *fsm.Attempt) mark {

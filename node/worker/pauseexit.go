@@ -63,7 +63,7 @@ func (w *Worker) wentOn(ctx context.Context, a *fsm.Attempt, signal asked, x exe
 			finished := x.Code == 0 && !r.HasSeveral() && r.Epochs > 0 && r.Fraction >= 1 && was.Fraction < 1
 			// A program may defer its exit to the end of the epoch, and was is up to a second old.
 			ranOn := was.Epoch > 0 && r.Epoch > was.Epoch+2
-			if finished || ranOn && (r.Epoch == r.Epochs || x.EndedAt.Sub(signal.at) > time.Minute) {
+			if finished || (ranOn && (r.Epoch == r.Epochs || x.EndedAt.Sub(signal.at) > time.Minute)) {
 				return true
 			}
 		}

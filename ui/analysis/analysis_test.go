@@ -238,7 +238,7 @@ func TestVerdictsAgreeWithOrderAndIntervals(t *testing.T) {
 		result := func(p point) float64 { return p["hidden"] + p["lr"] + random.NormFloat64() }
 		effects := analyze(grid(result, axis{"lr", []float64{1, 2, 3}}, axis{"hidden", []float64{1, 3}})).Effects
 		for i, e := range effects {
-			if e.Verdict == matters && (e.Low <= 0.005 || i > 0 && effects[i-1].Verdict != matters) {
+			if e.Verdict == matters && (e.Low <= 0.005 || (i > 0 && effects[i-1].Verdict != matters)) {
 				t.Fatalf("seed %d: %+v", seed, effects)
 			}
 		}

@@ -32,7 +32,7 @@ func WithCommand(settings []fsm.Param, words []string) (all []fsm.Param, options
 		if strings.HasPrefix(name, "{--") && strings.HasSuffix(name, "}") {
 			continue
 		}
-		if !isName(key) || !joined && !strings.HasPrefix(name, "--") {
+		if !isName(key) || (!joined && !strings.HasPrefix(name, "--")) {
 			rest = append(rest, words[i])
 			continue
 		}

@@ -83,7 +83,7 @@ func rounded(share float64) float64 { return math.Round(share*1000) / 1000 }
 
 func (f *factor) verdict(s interval) string {
 	switch {
-	case s.high < smallShare || s.significant && s.share < smallShare && s.high < 2*smallShare:
+	case s.high < smallShare || (s.significant && s.share < smallShare && s.high < 2*smallShare):
 		return little
 	case s.significant && s.low > leastShown, f.differs && s.share > leastShown:
 		return matters
@@ -161,7 +161,7 @@ func factorOf(c *column, ranked []int) *factor {
 	f := &factor{column: c, ofValue: slices.Repeat([]int{-1}, len(counts)), level: make([]int, len(ranked))}
 	present := len(ranked) - counts[0]
 	// Randomly sampled numbers rarely repeat, and a level with one trial explains only that trial.
-	f.binned = c.numbers() != nil && (distinct > maxLevels || distinct > 5 && 2*distinct > present)
+	f.binned = c.numbers() != nil && (distinct > maxLevels || (distinct > 5 && 2*distinct > present))
 	bins, seen, lastBin := min(max(present/6, 2), maxBins), 0, -1
 	for v, n := range counts {
 		if n == 0 {

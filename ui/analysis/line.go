@@ -138,7 +138,7 @@ func (l line) inRegion(best, low, high float64, alone bool) (values []float64, e
 func (l line) beyond(last, inner float64) (values []float64) {
 	fraction := l.tried[0] >= 0 && l.tried[len(l.tried)-1] <= 1 && !l.log
 	stopsAtZero := last == 0 && l.tried[0] == 0
-	stopsAtOne := last == 1 && (fraction || l.integer && inner > 1)
+	stopsAtOne := last == 1 && (fraction || (l.integer && inner > 1))
 	if stopsAtZero || stopsAtOne {
 		return nil
 	}
@@ -179,7 +179,7 @@ func (l line) tidied(values []float64, best float64) (out []float64) {
 			short := l.tidy(v, digits)
 			out = append(out, short)
 			isTooCoarse := math.Abs(short-v) > math.Abs(v-best)/4 && math.Abs(v-best) > math.Abs(best)/1000
-			moved = moved || isTooCoarse || v < 1 && short == 1
+			moved = moved || isTooCoarse || (v < 1 && short == 1)
 		}
 		if !moved {
 			break

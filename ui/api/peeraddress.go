@@ -35,7 +35,7 @@ func PeerAddress(text string) (string, error) {
 	noName := strings.ContainsFunc(host, func(r rune) bool {
 		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("-_.", r)
 	})
-	hasBadHost := host == "" || noName && noAddress != nil
+	hasBadHost := host == "" || (noName && noAddress != nil)
 	if hasBadHost || noNumber != nil || number == 0 {
 		return "", message.Err("cluster.bad_peer", "peer", text)
 	}

@@ -116,7 +116,7 @@ func (m *matcher) end(s *metrics.Series) formats.Point {
 func (m *matcher) match(s *metrics.Series, split metricname.Split) (formats.Point, bool) {
 	// A running value, such as the training loss, is logged at its own interval. Any other value is
 	// the outcome of one evaluation.
-	running := split == metricname.SplitTrain || split == metricname.SplitUnknown && (metricname.IsLoss(s.Key) || metricname.GuessGoal(s.Key) == "")
+	running := split == metricname.SplitTrain || (split == metricname.SplitUnknown && (metricname.IsLoss(s.Key) || metricname.GuessGoal(s.Key) == ""))
 	end, step := m.end(s), m.best.Step
 	if !m.sharesSteps(s, end) {
 		epoch := m.best.Epoch
@@ -134,7 +134,7 @@ func (m *matcher) match(s *metrics.Series, split metricname.Split) (formats.Poin
 	}
 	// A series that is logged as often as the goal, but always a little before or after it.
 	offset := s.All.From - m.goal.All.From
-	paired := s.All.N == m.goal.All.N && s.All.To-m.goal.All.To == offset || m.inEpoch.count == 1 && !math.IsNaN(end.Epoch)
+	paired := (s.All.N == m.goal.All.N && s.All.To-m.goal.All.To == offset) || (m.inEpoch.count == 1 && !math.IsNaN(end.Epoch))
 	interval := (m.goal.All.To - m.goal.All.From) / float64(m.goal.All.N-1) // NaN for a single value
 	isShifted := offset != 0 && math.Abs(offset) <= fewSteps && !(math.Abs(offset) >= interval)
 	if paired && isShifted && (s.File == m.goal.File || s.All.N > 1) {
@@ -202,5 +202,5 @@ func (m *matcher) pick(s *metrics.Series, position func(formats.Point) float64, 
 	case running:
 		return last, n > 0
 	}
-	return first, n == 1 || n > 1 && at.index == 0
+	return first, n == 1 || (n > 1 && at.index == 0)
 }

@@ -183,7 +183,7 @@ func (r *ResultRow) addFinal(all []api.MetricSeries) {
 			continue
 		}
 		// Without a step, a final test is at step 0 or in the first row of its own file.
-		if s.LastStep >= goal.LastStep || s.File != goal.File && s.LastStep <= 1 {
+		if s.LastStep >= goal.LastStep || (s.File != goal.File && s.LastStep <= 1) {
 			r.Values[s.Key], r.Final = float64(s.Last), append(r.Final, s.Key)
 		}
 	}

@@ -58,7 +58,7 @@ func ReadSeries(run *metrics.Run, q MetricsRequest) (Curves, error) {
 		run.MarkBestSoFar(all)
 	}
 	for i, s := range all {
-		if (s.File == SystemFile) != q.System || len(q.Keys) > 0 && !slices.Contains(q.Keys, s.Key) {
+		if (s.File == SystemFile) != q.System || (len(q.Keys) > 0 && !slices.Contains(q.Keys, s.Key)) {
 			continue
 		}
 		one := SumSeries(&s)

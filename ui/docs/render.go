@@ -204,7 +204,7 @@ func (o outlines) served(l message.Language, topic, address string) string {
 	switch dir := path.Dir(at); {
 	case dir == "pictures":
 		return "/help/" + at
-	case path.Ext(at) != ".md" || dir != string(message.English) && dir != string(message.Korean):
+	case path.Ext(at) != ".md" || (dir != string(message.English) && dir != string(message.Korean)):
 		return ""
 	}
 	to := "/help/" + strings.TrimSuffix(path.Base(at), ".md")

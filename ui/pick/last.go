@@ -56,7 +56,7 @@ func (n checkpointNames) last(all []checkpoint) (string, reason) {
 	}
 	all = filter(all, func(c checkpoint) bool { return !math.IsNaN(c.step) || !math.IsNaN(c.epoch) || !math.IsNaN(c.number) })
 	slices.SortFunc(all, byNumbers)
-	if i := len(all) - 1; i == 0 || i > 0 && byNumbers(all[i-1], all[i]) != 0 {
+	if i := len(all) - 1; i == 0 || (i > 0 && byNumbers(all[i-1], all[i]) != 0) {
 		return all[i].path, reason{highestNumber, message.New("pick.highest_number")}
 	}
 	return "", reason{}

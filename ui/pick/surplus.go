@@ -207,7 +207,7 @@ func (s sorter) isCheckpoint(name string) bool {
 	isPublished := func(p string) bool {
 		isRecord := saves.IsText(name) || saves.IsMedia(name) || saves.IsStream(name)
 		own, series := saves.Pattern(name), saves.Pattern(p) // the state has only the newest ones
-		return own == series || subpath.Within(own, series) && !isRecord
+		return own == series || (subpath.Within(own, series) && !isRecord)
 	}
 	if slices.ContainsFunc(s.published, isPublished) || saves.IsNamedSave(name) {
 		return true
@@ -252,7 +252,7 @@ func (s sorter) isNamedBest(name string) bool {
 // isSameSave reports whether two names have the same step or epoch, as a model and its optimizer do,
 // or are in the directory of one save.
 func (s sorter) isSameSave(name, best string) bool {
-	if saves.WholeSave(name) == saves.WholeSave(best) || subpath.Within(best, path.Dir(name)) && saves.IsModelDir(path.Dir(name)) {
+	if saves.WholeSave(name) == saves.WholeSave(best) || (subpath.Within(best, path.Dir(name)) && saves.IsModelDir(path.Dir(name))) {
 		return true
 	}
 	own, other := s.counter(name), s.counter(best)

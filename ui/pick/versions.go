@@ -84,7 +84,7 @@ func (p *peak) place(at *metrics.Peak) message.Message {
 	switch value := Figure(p.value); {
 	case at != &p.times[0]:
 		return message.New("pick.at_equal", "metric", p.metric, "value", value)
-	case p.step == p.epoch || !math.IsNaN(p.epoch) && math.Abs(p.step-p.epoch) <= 1:
+	case p.step == p.epoch || (!math.IsNaN(p.epoch) && math.Abs(p.step-p.epoch) <= 1):
 		return message.New("pick.at_epoch", "epoch", count(p.epoch), "metric", p.metric, "value", value)
 	default:
 		return message.New("pick.at_step", "step", count(p.step), "metric", p.metric, "value", value)
@@ -248,7 +248,7 @@ func (c *Picker) namedAtPeak(ctx context.Context, e *fsm.Experiment, p *peak) (n
 		if !c.own.has(f) {
 			return false
 		}
-		isOwn := !f.Modified.Before(a.StartedAt) && (metrics.Seconds(f.Modified) >= since || !a.Open() && at.Window.To == 0)
+		isOwn := !f.Modified.Before(a.StartedAt) && (metrics.Seconds(f.Modified) >= since || (!a.Open() && at.Window.To == 0))
 		if isOwn {
 			written[f.Path] = f
 		}

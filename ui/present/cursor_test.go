@@ -16,7 +16,7 @@ func FuzzCursor(f *testing.F) {
 			return
 		}
 		again, err := parseCursor(c.encode())
-		if err != nil && len(c.encode()) <= maxCursor || err == nil && *again != *c {
+		if (err != nil && len(c.encode()) <= maxCursor) || (err == nil && *again != *c) {
 			t.Errorf("%q: %+v became %+v, %v", text, c, again, err)
 		}
 	})

@@ -104,7 +104,7 @@ func (s *Presenter) Restart(e *fsm.Experiment) *api.Restart {
 		return nil
 	}
 	a := s.newestStarted(e)
-	if a == nil || !a.Clean.IsZero() && a.Resumed == nil {
+	if a == nil || (!a.Clean.IsZero() && a.Resumed == nil) {
 		return nil
 	}
 	earlier, x := s.View.Predecessor(a), &api.Restart{State: restartState(a)}
@@ -205,7 +205,7 @@ func (s *Presenter) Interrupted(e *fsm.Experiment) bool {
 		return false
 	}
 	continued := a.Takeover != nil || a.Verdict == fsm.VerdictResumed || a.Resumed != nil
-	return continued || a.Restored != nil && e.Earlier != nil
+	return continued || (a.Restored != nil && e.Earlier != nil)
 }
 
 // Outside returns the places outside the run directory that an attempt has written to, and those

@@ -10,11 +10,11 @@ import (
 // outage describes the loss of the machine of an experiment's newest attempt, or of the one that
 // ran before it. It returns nil if there was none.
 func (s *Presenter) outage(e *fsm.Experiment) *api.Outage {
-	if e.Hidden || e.Attempts < 2 && e.Class != fsm.ClassNodeLost {
+	if e.Hidden || (e.Attempts < 2 && e.Class != fsm.ClassNodeLost) {
 		return nil
 	}
 	next := s.View.Attempt(e.Token)
-	if next == nil || next.StartedAt.IsZero() && !next.Open() {
+	if next == nil || (next.StartedAt.IsZero() && !next.Open()) {
 		return nil // the failure to start is the newer news
 	}
 	lost := next

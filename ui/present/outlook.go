@@ -104,7 +104,7 @@ const maxPastSpans = 50
 func (s *Presenter) PastSpans(since time.Time) map[string][]api.Span {
 	lines := map[string][]api.Span{}
 	for e := range s.View.Experiments() {
-		if e.Attempts == 0 || e.Status.Ended() && !e.EndedAt.After(since) {
+		if e.Attempts == 0 || (e.Status.Ended() && !e.EndedAt.After(since)) {
 			continue
 		}
 		for a := range s.View.Attempts(e.ID) {

@@ -165,7 +165,7 @@ func (s *Presenter) Experiment(e *fsm.Experiment) api.Experiment {
 	if b.Count > 1 {
 		x.Sweep = &b.ID
 	}
-	if e.Status == fsm.Held || e.Status == fsm.Pending && e.Hidden {
+	if e.Status == fsm.Held || (e.Status == fsm.Pending && e.Hidden) {
 		x.Reason = x.Message
 		x.Codes.Set("reason", e.Message)
 	}

@@ -169,7 +169,7 @@ func (s *Presenter) fieldHas(e *fsm.Experiment, t term) bool {
 	case "project":
 		return in(e.Project)
 	case "status":
-		return strings.EqualFold(string(e.Status), t.text) || e.IsPaused() && strings.EqualFold("paused", t.text)
+		return strings.EqualFold(string(e.Status), t.text) || (e.IsPaused() && strings.EqualFold("paused", t.text))
 	case "tag":
 		return slices.ContainsFunc(e.Tags, in)
 	case "name":
@@ -192,7 +192,7 @@ func (s *Presenter) compares(e *fsm.Experiment, t term) bool {
 		case math.IsNaN(t.number):
 			return holds(t.sign, strings.Compare(withoutQuotes(text), withoutQuotes(t.text)))
 		case !math.IsNaN(n):
-			return holds(t.sign, cmp.Compare(n, t.number)) || t.sign == "=" && displayed(n) == t.number
+			return holds(t.sign, cmp.Compare(n, t.number)) || (t.sign == "=" && displayed(n) == t.number)
 		case e.Results.Find(t.field) == nil: // otherwise --loss focal would hide the metric loss
 			return t.sign == "!="
 		}

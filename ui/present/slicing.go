@@ -31,7 +31,7 @@ func (s *Presenter) pauses(e *fsm.Experiment) (paused, pausing *api.Pause) {
 // requeued explains why an experiment is pending again. It is zero for a paused experiment, and
 // for one that has not run since it was submitted or retried by a user.
 func (s *Presenter) requeued(e *fsm.Experiment) message.Message {
-	if e.Status != fsm.Pending || e.Class == "" && !e.Excused || e.IsPaused() {
+	if e.Status != fsm.Pending || (e.Class == "" && !e.Excused) || e.IsPaused() {
 		return message.Message{}
 	}
 	a := s.View.Attempt(e.Token)
@@ -42,7 +42,7 @@ func (s *Presenter) requeued(e *fsm.Experiment) message.Message {
 	switch {
 	case a.Class == fsm.ClassNodeLost && !a.StartedAt.IsZero():
 		why = message.New("api.went_offline", "nodes", s.place(a))
-	case a.Class == fsm.ClassPreempted && !a.Message.IsZero() || !a.Rejected.IsZero():
+	case (a.Class == fsm.ClassPreempted && !a.Message.IsZero()) || !a.Rejected.IsZero():
 		why = cmp.Or(a.Rejected, a.Message)
 	case !a.Message.IsZero() && (a.Fault || a.Class == fsm.ClassUserError || a.Class == fsm.ClassStartFailed):
 		why = message.New("api.ended_because", "outcome", why, "reason", a.Message)

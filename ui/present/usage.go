@@ -48,7 +48,7 @@ func ParseUsageQuery(v url.Values, now time.Time) (UsageQuery, error) {
 			continue
 		}
 		first, last, good := daysOf(text, now)
-		if !good || f.name == "month" && !strings.Contains(text, "-") {
+		if !good || (f.name == "month" && !strings.Contains(text, "-")) {
 			return q, api.NewError(http.StatusBadRequest, message.New("api.usage_day", "field", f.name, "text", message.Clip(text, 50)))
 		}
 		if f.first != nil {

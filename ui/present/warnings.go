@@ -52,7 +52,7 @@ func isLoopback(address string) bool {
 		return false
 	}
 	ip, err := netip.ParseAddr(u.Hostname())
-	return strings.EqualFold(u.Hostname(), "localhost") || err == nil && ip.IsLoopback()
+	return strings.EqualFold(u.Hostname(), "localhost") || (err == nil && ip.IsLoopback())
 }
 
 // UsualKit returns the cvlab-kit code version that most nodes have, breaking ties in lexical order.
@@ -64,7 +64,7 @@ func UsualKit(v fsm.View) string {
 			continue
 		}
 		count[n.KitCode]++
-		if c, most := count[n.KitCode], count[usual]; c > most || c == most && n.KitCode < usual {
+		if c, most := count[n.KitCode], count[usual]; c > most || (c == most && n.KitCode < usual) {
 			usual = n.KitCode
 		}
 	}

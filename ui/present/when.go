@@ -82,7 +82,7 @@ func (c clock) period(text string) (period, bool) {
 	}
 	from, err := time.ParseInLocation(layout, value, in)
 	switch {
-	case err != nil || fraction != "" && seconds == "":
+	case err != nil || (fraction != "" && seconds == ""):
 		return period{}, false
 	case clock == "":
 		return period{from, from.AddDate(0, 0, 1)}, true

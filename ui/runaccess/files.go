@@ -71,7 +71,7 @@ func (f Files) List(ctx context.Context, run runs.Ref, after string, limit int) 
 		// The cursor is the last name, so a page must not end at a secret name. Nor may the page
 		// length reveal where such a name sorts.
 		last, _ := base64.RawURLEncoding.DecodeString(page.Next)
-		if page.Next == "" || !g.names.Contains(last) && (!hidden || length() >= limit) {
+		if page.Next == "" || (!g.names.Contains(last) && (!hidden || length() >= limit)) {
 			return page, nil
 		}
 	}

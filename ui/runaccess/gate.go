@@ -250,7 +250,7 @@ func (g *grant) origins(name string) []origin {
 		for _, f := range s.Files {
 			for _, place := range placesOf(f.Name, all[i].name) {
 				rest, ok := strings.CutPrefix(all[i].name, place)
-				if !ok || rest != "" && rest[0] != '/' {
+				if !ok || (rest != "" && rest[0] != '/') {
 					continue
 				}
 				if source := g.view.Experiment(f.Experiment); source != nil {

@@ -58,7 +58,7 @@ func TestWhoIsLedToTerminals(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			led = nil
 			w := l.ask("GET", c.path, c.token, "", c.header...)
-			if w.Code != c.want || (c.led == "") != (len(led) == 0) || c.led != "" && led[0][:min(len(c.led), len(led[0]))] != c.led {
+			if w.Code != c.want || (c.led == "") != (len(led) == 0) || (c.led != "" && led[0][:min(len(c.led), len(led[0]))] != c.led) {
 				t.Errorf("status %d, led to %q; want %d, %q\n%s", w.Code, led, c.want, c.led, w.Body)
 			}
 		})

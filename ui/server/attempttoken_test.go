@@ -127,7 +127,7 @@ func TestExperimentsMayDoNoMoreThanTheirPerson(t *testing.T) {
 	// sessions.
 	digest := l.state.View().Digest()
 	for _, d := range doors(t, l) {
-		if d.row == nil || !d.row.personal && d.row.role != fsm.Admin {
+		if d.row == nil || (!d.row.personal && d.row.role != fsm.Admin) {
 			continue
 		}
 		if w := l.ask(d.method, d.path, tokens["root"], ""); w.Code != http.StatusForbidden {

@@ -38,7 +38,7 @@ func TestWhatCannotStartIsAskedAbout(t *testing.T) {
 	} {
 		code, e := add(c.config, c.ask)
 		isAsked := code == api.StatusAsk && strings.Contains(e.Detail, c.says)
-		if c.says == "" && code != http.StatusCreated || c.says != "" && !isAsked {
+		if (c.says == "" && code != http.StatusCreated) || (c.says != "" && !isAsked) {
 			t.Errorf("%s: %d %s, want %q", c.name, code, e.Detail, c.says)
 		}
 	}

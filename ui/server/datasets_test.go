@@ -54,7 +54,7 @@ func TestWhyGivesARetryForAMissingPath(t *testing.T) {
 		l.apply(&fsm.Finish{Token: token, Node: nodeA, Class: fsm.ClassUserError, Missing: c.path})
 		for caller, mayChange := range map[string]bool{tokenAna: true, tokenAdmin: true, tokenBob: false, tokenViewer: false} {
 			hints := decoded[api.Explanation](t, l.want(200, "GET", "/api/queue/1/why", caller, "")).Hints
-			if want := mayChange && c.option != ""; len(hints) > 0 != want || want && !strings.HasSuffix(hints[0], "cvlab retry 1 "+c.option) {
+			if want := mayChange && c.option != ""; len(hints) > 0 != want || (want && !strings.HasSuffix(hints[0], "cvlab retry 1 "+c.option)) {
 				t.Errorf("%s for %s: got %q", c.path, caller, hints)
 			}
 		}

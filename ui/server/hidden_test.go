@@ -114,7 +114,7 @@ func noAnswerHasASecret(t *testing.T) {
 		for who, token := range map[string]string{"a viewer": tokenViewer, "another member": tokenBob, "the owner": tokenAna, "an administrator": tokenAdmin} {
 			// The owner may read a run's files unmasked.
 			isOwnFile := (token == tokenAna || token == tokenAdmin) && (strings.Contains(path, "/files/") || strings.Contains(path, "/zip"))
-			if strings.HasPrefix(path, "/api/cluster/backup") || isOwnFile || path == "/api/events" && token != tokenViewer {
+			if strings.HasPrefix(path, "/api/cluster/backup") || isOwnFile || (path == "/api/events" && token != tokenViewer) {
 				continue
 			}
 			w := l.ask("GET", path, token, "")

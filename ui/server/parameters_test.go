@@ -21,7 +21,7 @@ func TestUnknownParametersAreRefused(t *testing.T) {
 			continue
 		}
 		asked++
-		if w := l.ask(d.method, d.path+"?nosuch=1", tokenAdmin, ""); w.Code != 400 || d.method != "HEAD" && !strings.Contains(w.Body.String(), "nosuch") {
+		if w := l.ask(d.method, d.path+"?nosuch=1", tokenAdmin, ""); w.Code != 400 || (d.method != "HEAD" && !strings.Contains(w.Body.String(), "nosuch")) {
 			t.Errorf("%s %s?nosuch=1: %d, %s", d.method, d.path, w.Code, w.Body)
 		}
 	}

@@ -111,7 +111,7 @@ func decodeVars(row route, r *http.Request) bool {
 	vars := mux.Vars(r)
 	for name, escaped := range vars {
 		value, err := url.PathUnescape(escaped)
-		if err != nil || strings.Contains(value, "/") && name != "path" && !namesProject(row.path) {
+		if err != nil || (strings.Contains(value, "/") && name != "path" && !namesProject(row.path)) {
 			return false
 		}
 		vars[name] = value

@@ -84,7 +84,7 @@ func (b *builder) merge(ctx context.Context) error {
 	notes.nextNote(&n) // the root's
 	for more := notes.nextNote(&n); more || entries.next.path != ""; b.copier.progress() {
 		e, d := entry{path: n.path}, difference{uid: b.survey.uid}
-		if !more || entries.next.path != "" && comparePaths(entries.next.path, n.path) <= 0 {
+		if !more || (entries.next.path != "" && comparePaths(entries.next.path, n.path) <= 0) {
 			e = entries.take()
 		}
 		if more && e.path == n.path {
@@ -109,7 +109,7 @@ func (b *builder) differsInCopy(e *entry) bool {
 	}
 	var st unix.Stat_t
 	return e.mode != e.copyMode() ||
-		b.tree.Kind == Dataset && unix.Lstat(join(b.survey.dir, e.path), &st) == nil && st.Mtim.Nano() != e.mtime
+		(b.tree.Kind == Dataset && unix.Lstat(join(b.survey.dir, e.path), &st) == nil && st.Mtim.Nano() != e.mtime)
 }
 
 func (b *builder) startPart(top *entry, dir string) {
@@ -172,7 +172,7 @@ func (b *builder) add(ctx context.Context, e *entry, d difference) (err error) {
 		b.open = append(b.open, level{entry: *e, part: part})
 	}
 	stub := e.isFile() && d.flags&(replaced|external) == 0
-	if !d.differs(b.owner) || stub && !b.root {
+	if !d.differs(b.owner) || (stub && !b.root) {
 		return nil
 	}
 	if err := b.createLevels(part); err != nil {
@@ -191,7 +191,7 @@ func (b *builder) add(ctx context.Context, e *entry, d difference) (err error) {
 		return nil
 	case e.typ == typeDir:
 		// Like a stub, it overrides the permissions of whatever is in its place.
-		b.parts[part].Stubs = b.parts[part].Stubs || b.root && d.uid != b.owner
+		b.parts[part].Stubs = b.parts[part].Stubs || (b.root && d.uid != b.owner)
 		return nil
 	case e.typ == typeLink:
 		err = os.Symlink(e.target, path)
@@ -202,7 +202,7 @@ func (b *builder) add(ctx context.Context, e *entry, d difference) (err error) {
 		err = createHole(path, e.size, true)
 	case b.tree.isVolatile(e.path) && b.tree.hasSaved(e):
 		err = new(copier).copy(ctx, e, b.tree.savedPath(e), path)
-	case e.size == 0 || d.flags&replaced != 0 && e.isSharedMemory():
+	case e.size == 0 || (d.flags&replaced != 0 && e.isSharedMemory()):
 		err = createHole(path, e.size, false)
 	default:
 		err = b.copier.copy(ctx, e, d.real, path)

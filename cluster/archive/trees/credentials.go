@@ -25,7 +25,7 @@ func isCredential(kind Kind, file string, size int64, read func() []byte) bool {
 	switch {
 	case credential.IsFile(file):
 		ext := path.Ext(base)
-		return !packaged || ext != ".p12" && ext != ".pfx" && ext != ".jks"
+		return !packaged || (ext != ".p12" && ext != ".pfx" && ext != ".jks")
 	case strings.HasSuffix(file, "huggingface/stored_tokens"):
 		return true
 	case (base == "token" || base == "stored_tokens") && hasHub(path.Dir(file)):

@@ -54,7 +54,7 @@ func (g *guard) resolve(dir int, path string) (*resolved, error) {
 	}
 	var named unix.Stat_t
 	switch {
-	case !isDir(&r.stat) && !isRegular(&r.stat) || isKernelFS(fd):
+	case (!isDir(&r.stat) && !isRegular(&r.stat)) || isKernelFS(fd):
 		r.refused = Special
 	case lstatAt(unix.AT_FDCWD, r.path, &named) != nil || idOf(&named) != idOf(&r.stat):
 		// A link through /proc/self/fd leads to files that the owner cannot reach by name.

@@ -48,7 +48,7 @@ func equal[T any](t testing.TB, what string, got, want T) {
 func fails(t testing.TB, err, want error, path string) {
 	t.Helper()
 	var e *Error
-	if !errors.Is(err, want) || path != "" && (!errors.As(err, &e) || !strings.HasSuffix(e.Path, path)) {
+	if !errors.Is(err, want) || (path != "" && (!errors.As(err, &e) || !strings.HasSuffix(e.Path, path))) {
 		t.Fatalf("got the error %v, want %v for %q", err, want, path)
 	}
 }

@@ -166,7 +166,7 @@ func (enc *encoder) check(e *entry) error {
 		return invalid("%.200q is not a clean relative path", e.path)
 	case comparePaths(enc.last.path, e.path) >= 0:
 		return invalid("%.200q is out of order", e.path)
-	case dir != "" && (!within(enc.last.path, dir) || enc.last.path == dir && enc.last.typ != typeDir):
+	case dir != "" && (!within(enc.last.path, dir) || (enc.last.path == dir && enc.last.typ != typeDir)):
 		// By induction, every proper ancestor of the last path is a directory entry.
 		return invalid("the parent of %.200q is not a directory", e.path)
 	case e.isFile() && (e.mode&0o111 != 0) != (e.typ == typeExecutable):

@@ -157,7 +157,7 @@ func (c *Cache) AdoptSource(ctx context.Context, id ID, dir string, scanned time
 	}
 	s.totals.Store(&Progress{TotalFiles: t.Files, TotalBytes: t.Bytes})
 	found, err := s.run(ctx)
-	if errors.Is(err, ErrChanged) || errors.Is(err, ErrUnreadable) && (errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ENOTDIR)) {
+	if errors.Is(err, ErrChanged) || (errors.Is(err, ErrUnreadable) && (errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ENOTDIR))) {
 		c.logger.DebugContext(ctx, "the directory does not match the tree", "tree", id, "difference", err)
 		return false, c.unsetOriginal(t, s.dir)
 	} else if err != nil {

@@ -146,8 +146,8 @@ func (c *Cache) expirePatches(t *tree, grace time.Duration) {
 	defer c.mu.Unlock()
 	for name, p := range t.patches {
 		idle := time.Since(p.lastUsed)
-		inUse := p.leases > 0 || p.inherited && (t.leases > t.viewers || idle < patchGrace)
-		if inUse || idle < grace || !p.superseded && idle < patchLife {
+		inUse := p.leases > 0 || (p.inherited && (t.leases > t.viewers || idle < patchGrace))
+		if inUse || idle < grace || (!p.superseded && idle < patchLife) {
 			continue
 		}
 		err := os.Rename(filepath.Join(c.viewsOf(t), name), filepath.Join(c.dir, trashDir, rand.Text()))

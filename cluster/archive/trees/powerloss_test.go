@@ -49,7 +49,7 @@ func TestPowerLossDuringACopy(t *testing.T) {
 	copied := disk.Now()
 	disk.EachCrash(func(c powerloss.Crash) error {
 		info, known, err := checkCopy(c.Dir, id, content)
-		isLost := c.After(added) && !known || c.After(copied) && !info.Copy
+		isLost := (c.After(added) && !known) || (c.After(copied) && !info.Copy)
 		if err == nil && isLost {
 			return errors.New("the tree is lost")
 		}

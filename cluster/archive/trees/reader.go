@@ -201,7 +201,7 @@ func readCopy(t *tree, parts []part, buf []byte) ([]byte, error) {
 	defer closeFD(root)
 	buf, failed, err := readParts(root, parts, buf, func(p *part, st *unix.Stat_t) bool {
 		// A large file has partialMode until Commit, and no run can reach it before.
-		return untouched(st, p.file.mtime, sealed) || p.file.isLarge() && st.Mode&0o777 == partialMode
+		return untouched(st, p.file.mtime, sealed) || (p.file.isLarge() && st.Mode&0o777 == partialMode)
 	})
 	if err != nil {
 		return nil, copyError(join(t.path(copyDir), failed.file.path), err)

@@ -76,7 +76,7 @@ func (in *Incoming) verify(ctx context.Context, done []byte) error {
 			buf = slices.Grow(buf[:0], p.length)[:p.length]
 			var st unix.Stat_t
 			if readAt(&files, p.file.path, buf, p.offset, &st) != nil || store.Sum(buf) != p.digest ||
-				!p.file.isLarge() && !canStandFor(&st, p.file) {
+				(!p.file.isLarge() && !canStandFor(&st, p.file)) {
 				done[piece] = 0
 				break
 			}

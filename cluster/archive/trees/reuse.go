@@ -75,7 +75,7 @@ func (in *Incoming) link(x *localIndex, files *cursor, e *entry) bool {
 			continue
 		}
 		// Files that merely have the same content stay separate, and sparse files stay sparse.
-		if x.taken.has(st.Ino) || e.holes > 0 && !isSparse(&st) {
+		if x.taken.has(st.Ino) || (e.holes > 0 && !isSparse(&st)) {
 			continue
 		}
 		if st.Mtim.Nano() != e.mtime && in.tree.Kind == Dataset {

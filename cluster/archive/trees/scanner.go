@@ -416,7 +416,7 @@ func (s *scanner) findHardLink(f *found, index int64) {
 
 // compare checks an entry, or with nil the end, against the expected manifest.
 func (s *scanner) compare(e *entry) error {
-	if s.expect == nil || e != nil && s.header.isDisposable(e) {
+	if s.expect == nil || (e != nil && s.header.isDisposable(e)) {
 		return nil
 	}
 	var want entry

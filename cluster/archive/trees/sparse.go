@@ -32,7 +32,7 @@ func (e *entry) isHole(block store.Digest) bool {
 func (f *found) hashBlock(fd int, block []byte, offset int64) error {
 	if f.sparse && len(block) == PieceSize {
 		data, err := unix.Seek(fd, offset, unix.SEEK_DATA)
-		if errors.Is(err, unix.ENXIO) || err == nil && data >= offset+PieceSize {
+		if errors.Is(err, unix.ENXIO) || (err == nil && data >= offset+PieceSize) {
 			f.digest = zeroBlock()
 			f.holes += PieceSize
 			return nil

@@ -51,7 +51,7 @@ func (h *Header) selects(path string) bool {
 		return n
 	}
 	excluded := closest(h.Exclude)
-	return closest(h.Include) > excluded || len(h.Include) == 0 && excluded < 0
+	return closest(h.Include) > excluded || (len(h.Include) == 0 && excluded < 0)
 }
 
 // includedIn returns the sorted names in dir that lead to included paths.

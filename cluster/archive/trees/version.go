@@ -117,7 +117,7 @@ func (c *Cache) dropOutdated(t *tree, found *scanned) (err error) {
 	results := map[*tree]bool{nil: false, t: true}
 	contains := func(other *tree) bool {
 		if _, ok := results[other]; !ok {
-			results[other] = t.Kind == Dataset && found.mayContain(other) || t.Kind == Environment && other.coreDigest == t.coreDigest
+			results[other] = (t.Kind == Dataset && found.mayContain(other)) || (t.Kind == Environment && other.coreDigest == t.coreDigest)
 		}
 		return results[other]
 	}

@@ -87,7 +87,7 @@ func (c *Cache) saveVolatile(ctx context.Context, t *tree, found *scanned) error
 	var failure error
 	for _, e := range found.volatile {
 		total += e.size
-		if total > maxSavedBytes || t.hasSaved(&e) || e.isLarge() && c.checkFree(e.size) != nil {
+		if total > maxSavedBytes || t.hasSaved(&e) || (e.isLarge() && c.checkFree(e.size) != nil) {
 			continue
 		}
 		temp := filepath.Join(c.dir, tempDir, rand.Text())

@@ -108,7 +108,7 @@ func (w *walker) add(f *found, st *unix.Stat_t) error {
 
 // notePrivate flags only the first private entry, so that the survey stays short.
 func (w *walker) notePrivate(f *found, st *unix.Stat_t) {
-	if !w.private && (st.Mode&unix.S_IROTH == 0 || isDir(st) && st.Mode&unix.S_IXOTH == 0) {
+	if !w.private && (st.Mode&unix.S_IROTH == 0 || (isDir(st) && st.Mode&unix.S_IXOTH == 0)) {
 		f.flags |= private
 		w.private = true
 	}
@@ -245,7 +245,7 @@ func (w *walker) visit(in place, name, path string) error {
 // show it.
 func (w *walker) directory(dir place, st *unix.Stat_t, separate bool) error {
 	switch {
-	case dir.id == w.guard.cache || dir.id == w.guard.data && w.header.selects(dir.path):
+	case dir.id == w.guard.cache || (dir.id == w.guard.data && w.header.selects(dir.path)):
 		if len(w.header.includedIn(dir.path)) > 0 {
 			return &Error{Err: ErrForbidden, Path: join(w.dir, dir.path)}
 		}
@@ -256,7 +256,7 @@ func (w *walker) directory(dir place, st *unix.Stat_t, separate bool) error {
 		return nil
 	}
 	f := found{entry: entry{path: dir.path, typ: typeDir, mtime: st.Mtim.Nano()}}
-	if dir.detached || separate && w.parts == maxParts {
+	if dir.detached || (separate && w.parts == maxParts) {
 		f.flags, dir.detached = replaced, true
 	} else if separate && !w.probing {
 		f.flags = mounted
@@ -298,7 +298,7 @@ func (w *walker) file(in place, name, path, target string, st *unix.Stat_t) erro
 			return text
 		}
 		if isCredential(w.header.Kind, join(in.real, name), st.Size, read) ||
-			target != "" && isCredential(w.header.Kind, target, st.Size, read) {
+			(target != "" && isCredential(w.header.Kind, target, st.Size, read)) {
 			return w.withhold(path, !in.followed && (target == "" || target == join(in.real, name)))
 		}
 		if readErr != nil {

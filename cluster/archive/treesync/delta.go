@@ -47,7 +47,7 @@ func signature(chunk []byte) uint64 {
 
 // splitChunks is a bufio.SplitFunc that cuts where a hash of the last 64 bytes is small.
 func splitChunks(p []byte, atEOF bool) (int, []byte, error) {
-	if len(p) == 0 || len(p) < maxChunk && !atEOF {
+	if len(p) == 0 || (len(p) < maxChunk && !atEOF) {
 		return 0, nil, nil
 	}
 	p = p[:min(len(p), maxChunk)]

@@ -133,7 +133,7 @@ func (f *fetch) failed(p *peer, err error) {
 // expired reports whether a fetch without progress should give up. Without hope for a complete
 // holder, it waits only long enough for the caller's list of peers to catch up.
 func (f *fetch) expired(idle time.Duration, hope bool) bool {
-	return idle > f.s.o.Timeout || !hope && idle > f.s.o.Timeout/10
+	return idle > f.s.o.Timeout || (!hope && idle > f.s.o.Timeout/10)
 }
 
 // noSource returns ErrNoSource with the peers' errors, faults first.

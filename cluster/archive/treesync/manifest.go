@@ -63,7 +63,7 @@ func (f *fetch) manifest(ctx context.Context) (trees.Summary, error) {
 		hope := false
 		for _, p := range f.refreshPeers() {
 			if p.fault != nil || time.Now().Before(p.retryAt) {
-				hope = hope || p.fault == nil && p.Complete
+				hope = hope || (p.fault == nil && p.Complete)
 				continue
 			}
 			summary, err := f.manifestFrom(ctx, p.ID, true)
@@ -80,7 +80,7 @@ func (f *fetch) manifest(ctx context.Context) (trees.Summary, error) {
 				return summary, context.Cause(ctx)
 			}
 			f.failed(p, err)
-			hope = hope || p.fault == nil && p.Complete
+			hope = hope || (p.fault == nil && p.Complete)
 		}
 		if f.expired(time.Since(began), hope) {
 			return trees.Summary{}, f.noSource()

@@ -199,7 +199,7 @@ func (p *plan) dispatch(now time.Time) {
 	for sent := true; sent; {
 		sent = false
 		for _, s := range p.sources {
-			if s.bytes >= window || len(s.queue) >= maxRequests || len(s.queue) == 0 && busy >= maxBusy {
+			if s.bytes >= window || len(s.queue) >= maxRequests || (len(s.queue) == 0 && busy >= maxBusy) {
 				continue
 			}
 			i, noReferral, ok := p.pick(s, now)

@@ -132,7 +132,7 @@ func (d *FailureDetector) succeed(ctx context.Context, gone string, term uint64)
 	if backoff.Sleep(ctx, time.Duration(turn)*d.Node.timing.SuccessionStep) != nil {
 		return
 	}
-	if now, known := d.Leader.Leader(); known && now != gone || d.Node.Log.Entries.VotedAfter(term) {
+	if now, known := d.Leader.Leader(); (known && now != gone) || d.Node.Log.Entries.VotedAfter(term) {
 		return
 	}
 	if d.Node.raft.State() != raft.Follower || !d.Node.IsVoter() {

@@ -171,7 +171,7 @@ func (c *Node) Receive(ctx context.Context) error {
 func (c *Node) checkTransfer(command any) error {
 	mayTransfer := func(sender []byte) bool {
 		_, leader := c.raft.LeaderWithID() // a follower that is behind may not know yet that its leader votes
-		return leader != "" && string(leader) == string(sender) || slices.Contains(c.Voters(), string(sender))
+		return (leader != "" && string(leader) == string(sender)) || slices.Contains(c.Voters(), string(sender))
 	}
 	switch m := command.(type) {
 	case *raft.RequestVoteRequest:

@@ -92,7 +92,7 @@ func jitter(d time.Duration) time.Duration { return d*3/4 + rand.N(d/2+1) }
 // behind. That file includes the member list that a peer sent most recently.
 func (c *Contacts) Others() []membership.Peer {
 	all := c.Registered()
-	if kept := c.File.Get().Peers; len(all) == 0 || len(kept) > 0 && !c.IsFresh() {
+	if kept := c.File.Get().Peers; len(all) == 0 || (len(kept) > 0 && !c.IsFresh()) {
 		all = kept
 	}
 	return slices.DeleteFunc(slices.Clone(all), func(p membership.Peer) bool { return p.ID == c.ID || p.Gossip == "" })

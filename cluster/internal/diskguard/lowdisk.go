@@ -70,7 +70,7 @@ func (g *Guard) successors() []string {
 		m, _ := g.Gossip.Member(id)
 		index, ago, known := g.Gossip.Health.Progress(id, now)
 		applied[id] = index
-		return id == g.ID || !m.Alive && (!known || ago >= voters.HeardLately)
+		return id == g.ID || (!m.Alive && (!known || ago >= voters.HeardLately))
 	})
 	slices.SortStableFunc(ids, func(a, b string) int { return cmp.Compare(applied[b], applied[a]) })
 	return ids

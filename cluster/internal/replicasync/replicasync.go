@@ -96,7 +96,7 @@ func (s *Syncer) Run(ctx context.Context) error {
 			s.needsMark = s.Replica.State.View().Version() >= fsm.Version17 && s.commitMark(ctx) != nil
 		}
 		m := s.Replica.Marks.Latest()
-		if m == nil || m != settled && s.check(ctx, m) {
+		if m == nil || (m != settled && s.check(ctx, m)) {
 			settled = m
 		}
 		var retry <-chan time.Time

@@ -75,7 +75,7 @@ func tracksBest(series, other []Bucket, goal fsm.Goal) bool {
 		switch {
 		case near(p.Last, best) || near(p.Last, before):
 			improved = improved || p.Last != series[0].Last
-			held = held || goal.Better(p.Last, latest) && !near(p.Last, latest)
+			held = held || (goal.Better(p.Last, latest) && !near(p.Last, latest))
 		case p.Last != series[0].Last || goal.Better(before, p.Last):
 			return false
 		}

@@ -125,7 +125,7 @@ func (s *source) skipInherited(ctx context.Context, files Files, f *runs.Reader)
 	if maps.Equal(now, was.Series) {
 		s.skip = now
 	}
-	s.Replaced = values < before && (values > 0 || !shipped && f.Size > 0)
+	s.Replaced = values < before && (values > 0 || (!shipped && f.Size > 0))
 	return err
 }
 

@@ -209,7 +209,7 @@ func eventPrefix(dir string, events map[string]bool) string {
 	labeled := split != "" && !events[dir]
 	for other := range events { // a sibling for another split removes all doubt
 		isSibling := split != "" && other != dir && path.Dir(other) == path.Dir(dir)
-		labeled = labeled || isSibling && formats.SplitWord(path.Base(other)) != ""
+		labeled = labeled || (isSibling && formats.SplitWord(path.Base(other)) != "")
 	}
 	if labeled {
 		return path.Base(dir) + "/"
@@ -296,7 +296,7 @@ func (e *entry) same(o *entry) bool {
 		isRounded := rounded && math.Abs(float64(a-b)) <= max(6e-6, 6e-5*math.Abs(float64(a))) && formats.Finite(float64(a))
 		return a == b || bothNaN || isRounded
 	}
-	if n == 0 || e.All.N == o.All.N && !equal(float32(e.All.Last), float32(o.All.Last)) {
+	if n == 0 || (e.All.N == o.All.N && !equal(float32(e.All.Last), float32(o.All.Last))) {
 		return false
 	}
 	return slices.EqualFunc(e.head[:n], o.head[:n], equal)

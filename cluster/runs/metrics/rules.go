@@ -45,7 +45,7 @@ func (r *Run) shown(all []*entry, fromOutput bool) []*entry {
 	ruled, measured := map[string]bool{}, false
 	for _, e := range all {
 		ruled[e.Key] = ruled[e.Key] || r.isRuled(e)
-		measured = measured || e.File != SystemFile && e.File != outputFile
+		measured = measured || (e.File != SystemFile && e.File != outputFile)
 	}
 	fromOutput = fromOutput || !measured
 	return slices.DeleteFunc(all, func(e *entry) bool {

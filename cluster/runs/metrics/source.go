@@ -371,5 +371,5 @@ const grownEnough = 2
 
 // drawn says whether the file's series are curves.
 func (s *source) drawn() bool {
-	return s.Kind == formats.KindCurves || s.Kind == formats.KindMaybe && s.Grown >= grownEnough
+	return s.Kind == formats.KindCurves || (s.Kind == formats.KindMaybe && s.Grown >= grownEnough)
 }

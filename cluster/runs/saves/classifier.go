@@ -16,7 +16,7 @@ func (Classifier) Traits(name string) runs.Traits {
 		return t
 	}
 	t.Text, t.Stream, t.Group = IsText(name), IsStream(name), Database(name)
-	t.Appended = t.Text && !hasExt(name, ".json") || t.Stream && t.Group == ""
+	t.Appended = (t.Text && !hasExt(name, ".json")) || (t.Stream && t.Group == "")
 	t.Appended = t.Appended || name == runs.ProcessesFile // its copy must keep up with the output
 	t.Checkpoint = !t.Text && IsCheckpoint(name)
 	t.Occasional = t.Checkpoint && mentions(name, "best")

@@ -78,7 +78,7 @@ func gradeOf(name string) grade {
 		return weights
 	}
 	isBinary := !text && !data
-	mayBeModel := model || resumes || counted && holds != anything
+	mayBeModel := model || resumes || (counted && holds != anything)
 	switch {
 	case holds == tensors, isBinary && mayBeModel:
 		return export
@@ -114,13 +114,13 @@ func Model(name string) (stem string, ok bool) {
 // IsBest reports whether a file, or its directory, is named like the best checkpoint of a run.
 func IsBest(name string) bool {
 	dir := path.Dir(name)
-	return IsCheckpoint(name) && (mentions(path.Base(name), "best") || IsModelDir(dir) && mentions(path.Base(dir), "best"))
+	return IsCheckpoint(name) && (mentions(path.Base(name), "best") || (IsModelDir(dir) && mentions(path.Base(dir), "best")))
 }
 
 // ResumeRank orders files by how likely a program resumes from them, judging by their names. It is
 // 0 for a file that is no checkpoint.
 func ResumeRank(name string) int {
-	if g := gradeOf(name); g > export || g == export && IsBest(name) {
+	if g := gradeOf(name); g > export || (g == export && IsBest(name)) {
 		return int(g)
 	}
 	return 0

@@ -25,7 +25,7 @@ func TestNoInitAndNoExit(t *testing.T) {
 				// fsm panics on a log entry that it cannot apply, because skipping it would make
 				// replicas diverge.
 				exits := name == "os.Exit" || strings.HasPrefix(name, "log.Fatal") ||
-					name == "panic" && s.pkg != "fsm"
+					(name == "panic" && s.pkg != "fsm")
 				if exits && s.file.Name.Name != "main" {
 					t.Errorf("%s: %s outside main: return an error", fset.Position(n.Pos()), name)
 				}

@@ -50,7 +50,7 @@ func readDiagram(t *testing.T) diagram {
 // find returns the most specific entry that covers pkg.
 func (d diagram) find(pkg string) (found entry, ok bool) {
 	for _, e := range d {
-		if (e.dir == pkg || e.subtree && within(pkg, e.dir)) && len(e.dir) > len(found.dir) {
+		if (e.dir == pkg || (e.subtree && within(pkg, e.dir))) && len(e.dir) > len(found.dir) {
 			found, ok = e, true
 		}
 	}

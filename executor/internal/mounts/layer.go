@@ -158,7 +158,7 @@ func (o *overlay) lower(source string, user *account.Account) (string, error) {
 	// that its owner adds. A second overlay below, mounted as another account, solves all that.
 	if o.Owner != nil {
 		reader = &account.Account{UID: lastID, GID: lastID}
-	} else if reader == nil || !o.Stubs && isLocal(dir) {
+	} else if reader == nil || (!o.Stubs && isLocal(dir)) {
 		return dir, nil
 	}
 	at := o.temporary()

@@ -87,7 +87,7 @@ func Needed(list []Mount, user *account.Account) bool { return len(list) > 0 || 
 
 // Required reports whether a job of user cannot run without a mount namespace.
 func Required(list []Mount, user *account.Account) bool {
-	return user != nil && user.Passage != nil || slices.ContainsFunc(list, func(m Mount) bool { return !m.Optional })
+	return (user != nil && user.Passage != nil) || slices.ContainsFunc(list, func(m Mount) bool { return !m.Optional })
 }
 
 // Outside returns the path outside the namespace of a path inside it.

@@ -30,7 +30,7 @@ func TestReadersNeverSeeAPart(t *testing.T) {
 	}
 	for range 200 {
 		got, err := os.ReadFile(path)
-		if err != nil || !bytes.Equal(got, contents[0]) && !bytes.Equal(got, contents[1]) {
+		if err != nil || (!bytes.Equal(got, contents[0]) && !bytes.Equal(got, contents[1])) {
 			t.Fatalf("read %d bytes that nobody wrote as a whole, %v", len(got), err)
 		}
 	}

@@ -68,7 +68,7 @@ func TestPowerLossDuringRename(t *testing.T) {
 		_, noOld := os.Stat(filepath.Join(c.Dir, "from"))
 		_, noNew := os.Stat(filepath.Join(c.Dir, "dir", "to"))
 		isLost := noOld != nil && noNew != nil
-		if isLost || c.After(renamed) && (noOld == nil || noNew != nil) {
+		if isLost || (c.After(renamed) && (noOld == nil || noNew != nil)) {
 			return fmt.Errorf("old name: %v; new name: %v", noOld, noNew)
 		}
 		return nil

@@ -50,7 +50,7 @@ func State(dir string) string { return filepath.Join(filepath.Dir(dir), "state-"
 
 // Resolve returns the current real name of the attempt directory dir. It follows no other symlink.
 func Resolve(dir string) string {
-	if isClaim(dir) || !fsutil.Lexists(dir) && isClaim(dir+swapSuffix) {
+	if isClaim(dir) || (!fsutil.Lexists(dir) && isClaim(dir+swapSuffix)) {
 		return Of(dir)
 	}
 	return dir

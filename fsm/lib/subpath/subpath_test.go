@@ -22,7 +22,7 @@ func TestWithinAndRel(t *testing.T) {
 		if got := Within(c.name, c.dir); got != c.within {
 			t.Errorf("Within(%q, %q) = %v", c.name, c.dir, got)
 		}
-		if rest, ok := Rel(c.name, c.dir); ok != c.rel || ok && rest != c.rest {
+		if rest, ok := Rel(c.name, c.dir); ok != c.rel || (ok && rest != c.rest) {
 			t.Errorf("Rel(%q, %q) = %q, %v", c.name, c.dir, rest, ok)
 		}
 	}

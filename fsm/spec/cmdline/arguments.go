@@ -106,7 +106,7 @@ func (c *Command) addCall(words []Word) {
 	c.Calls = append(c.Calls, Call{Program: program, End: words[len(words)-1].To})
 	for i := range words {
 		w := &words[i]
-		w.Dynamic = w.Dynamic || c.Text[w.From:w.To] == w.Text && strings.ContainsAny(w.Text, "<>()")
+		w.Dynamic = w.Dynamic || (c.Text[w.From:w.To] == w.Text && strings.ContainsAny(w.Text, "<>()"))
 	}
 	for i := at + 1; i < len(words); i++ {
 		m := argumentName().FindStringSubmatch(words[i].Text)
@@ -150,7 +150,7 @@ var plainModule = lazyregexp.New(`^[A-Za-z_][\w.]*$`)
 // isValue reports whether a word may be a value of the option before it. Only the first value may
 // look like an override.
 func isValue(word string, first bool) bool {
-	isOption := strings.HasPrefix(word, "-") && word != "-" && !IsNumber(word) || strings.HasPrefix(word, "{--")
+	isOption := (strings.HasPrefix(word, "-") && word != "-" && !IsNumber(word)) || strings.HasPrefix(word, "{--")
 	return !isOption && (first || !Override().MatchString(word))
 }
 

@@ -52,7 +52,7 @@ func shellWord(script string, from int) Word {
 		}
 		isEscape := c == '\\' && i+1 < len(script)
 		switch {
-		case isEscape && (open == 0 || open == '"' && strings.IndexByte("$`\"\\\n", script[i+1]) >= 0):
+		case isEscape && (open == 0 || (open == '"' && strings.IndexByte("$`\"\\\n", script[i+1]) >= 0)):
 			i++
 			if script[i] != '\n' {
 				text.WriteByte(script[i])
@@ -62,7 +62,7 @@ func shellWord(script string, from int) Word {
 		case open == 0 && (c == '\'' || c == '"'):
 			open = c
 		default:
-			word.Dynamic = word.Dynamic || open != '\'' && (c == '$' || c == '`')
+			word.Dynamic = word.Dynamic || (open != '\'' && (c == '$' || c == '`'))
 			text.WriteByte(c)
 		}
 	}

@@ -116,7 +116,7 @@ func ReadAgent(source string) Agent {
 			methods[method] = m
 		}
 		certain = certain && !depends().MatchString(line.text) && !m.left
-		m.left = m.left || !certain && !inner && leaves().MatchString(line.text)
+		m.left = m.left || (!certain && !inner && leaves().MatchString(line.text))
 		for _, c := range creates().FindAllStringSubmatch(line.text, -1) {
 			key := strings.TrimSuffix(c[1]+"."+c[2], ".")
 			all = append(all, key)

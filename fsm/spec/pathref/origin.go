@@ -55,7 +55,7 @@ func ReadOrigin[F any](files []F, describe func(F) (name, link string)) Origin {
 			o.read(key, link)
 			continue
 		}
-		if strings.HasPrefix(name, ".cvlab/") || path.Base(name) == codepath.EmptyFile || link != "" && codepath.LeadsOut(name, link) {
+		if strings.HasPrefix(name, ".cvlab/") || path.Base(name) == codepath.EmptyFile || (link != "" && codepath.LeadsOut(name, link)) {
 			continue
 		}
 		o.shipped[name] = true

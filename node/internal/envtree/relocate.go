@@ -101,7 +101,7 @@ func continuesPath(text []byte) bool {
 	for i > 0 && isNameByte(text[i-1]) {
 		i--
 	}
-	return i < len(text) && (text[i] != '-' || i > 0 && text[i-1] == '/')
+	return i < len(text) && (text[i] != '-' || (i > 0 && text[i-1] == '/'))
 }
 
 // librariesDir holds one directory for each library of the base interpreter, so that the search
@@ -306,7 +306,7 @@ const maxShebang = 127
 func fixShebang(text []byte, dir string) []byte {
 	line, rest, _ := bytes.Cut(text, []byte("\n"))
 	below, ok := strings.CutPrefix(strings.TrimSpace(strings.TrimPrefix(string(line), "#!")), dir)
-	if !bytes.HasPrefix(line, []byte("#!")) || !ok || len(line) <= maxShebang && !strings.ContainsAny(dir, " \t") {
+	if !bytes.HasPrefix(line, []byte("#!")) || !ok || (len(line) <= maxShebang && !strings.ContainsAny(dir, " \t")) {
 		return text
 	}
 	program, option, _ := strings.Cut(below, " ")

@@ -55,7 +55,7 @@ func (r Reading) Fault(uuids []string) message.Message {
 	for _, uuid := range uuids {
 		for _, g := range r.GPUs {
 			switch {
-			case g.UUID != uuid || g.State != Bad && g.State != Lost:
+			case g.UUID != uuid || (g.State != Bad && g.State != Lost):
 			case g.Trouble.IsZero():
 				return message.New("gpu.failed", "gpu", g.Index)
 			default:

@@ -20,7 +20,7 @@ func ParseExclusions(values []string) (Exclusions, error) {
 		switch index, err := strconv.Atoi(word); {
 		case err == nil && index >= 0:
 			all = append(all, strconv.Itoa(index))
-		case isUUID(word) || rest != "" && slices.Contains([]string{"GPU", "MIG", "AMD"}, kind):
+		case isUUID(word) || (rest != "" && slices.Contains([]string{"GPU", "MIG", "AMD"}, kind)):
 			all = append(all, word)
 		default:
 			return nil, fmt.Errorf("%q is neither the index nor the UUID of a GPU; cvlab node list --json lists both", word)

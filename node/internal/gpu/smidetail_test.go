@@ -70,7 +70,7 @@ func TestInstancesOfACardAreGPUsOfTheirOwn(t *testing.T) {
 func TestACardInMIGModeWithoutInstances(t *testing.T) {
 	fakeSMI(t, `echo "GPU-1, 0, NVIDIA A100-SXM4-40GB, [Insufficient Permissions], [Insufficient Permissions], [N/A], 31, 52.10"`)
 	gpus, err := openSMI(t).Probe(t.Context())
-	if err != nil && len(gpus) == 0 || gpus[0].State != Divided || !strings.Contains(gpus[0].Trouble.String(), "MIG mode") {
+	if (err != nil && len(gpus) == 0) || gpus[0].State != Divided || !strings.Contains(gpus[0].Trouble.String(), "MIG mode") {
 		t.Errorf("got %+v, %v", gpus, err)
 	}
 }

@@ -103,7 +103,7 @@ func Parse(values []string) ([]string, error) {
 			names = append(names, value)
 		case err == nil && strings.Trim(u.Path, "/") != "":
 			return nil, fmt.Errorf("%q has a path, but cvlab cannot be served below one; use a host name of its own, such as cvlab.example.org", value)
-		case err != nil || !validName().MatchString(normal(u.Hostname())) && net.ParseIP(u.Hostname()) == nil:
+		case err != nil || (!validName().MatchString(normal(u.Hostname())) && net.ParseIP(u.Hostname()) == nil):
 			return nil, fmt.Errorf("%q is not a host name; use an ASCII name without wildcards, such as cvlab.example.org", value)
 		default:
 			names = append(names, normal(u.Hostname()))

@@ -22,7 +22,7 @@ func needsInstructions(r *http.Request) bool {
 	follows := slices.ContainsFunc([]string{"cvlab", "Go-http-client/", "Prometheus/"}, func(agent string) bool {
 		return strings.HasPrefix(r.UserAgent(), agent)
 	})
-	browser := strings.Contains(r.Header.Get("Accept"), "text/html") || strings.HasPrefix(r.UserAgent(), "Mozilla/") && r.Header.Get("Accept-Language") != ""
+	browser := strings.Contains(r.Header.Get("Accept"), "text/html") || (strings.HasPrefix(r.UserAgent(), "Mozilla/") && r.Header.Get("Accept-Language") != "")
 	return strings.HasPrefix(r.URL.Path, "/api/") && !follows && !browser
 }
 

@@ -192,7 +192,7 @@ func (m *Importer) lacking(ctx context.Context, v fsm.View, e *fsm.Experiment, p
 		lost := e.Origin != "" && a.Node == m.Member.ID()
 		for page, more := (runs.Page{}), true; more && !lost; more = page.Next != "" {
 			page, err = m.Archive.List(ctx, runs.Of(a), page.Next, listedAtOnce)
-			lost = errors.Is(err, runs.ErrLost) || errors.Is(err, fs.ErrNotExist) || len(page.Missing) > 0 && page.Lost
+			lost = errors.Is(err, runs.ErrLost) || errors.Is(err, fs.ErrNotExist) || (len(page.Missing) > 0 && page.Lost)
 			if !lost && (err != nil || len(page.Missing) > 0) {
 				return nil, fmt.Errorf("experiment %d has files on a machine that is offline; if that is gone, remove it with cvlab node remove and repeat the import", e.ID)
 			}

@@ -92,7 +92,7 @@ func (m *importing) prepareProjects(ctx context.Context, found []*pastRun, q api
 	refused, failed := map[*pastRun]error{}, map[string]error{}
 	for _, r := range found {
 		p := v.Project(r.project)
-		if r.export == nil || !r.export.Project.Private || p != nil && p.Private {
+		if r.export == nil || !r.export.Project.Private || (p != nil && p.Private) {
 			continue
 		}
 		if exists[r.project] && q.Project == "" {

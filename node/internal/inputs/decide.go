@@ -75,7 +75,7 @@ func (f facts) decide() action {
 		return announce
 	case f.here.Syncing:
 		return localize
-	case f.due && (f.here.Original || f.source && f.disk.Original != ""):
+	case f.due && (f.here.Original || (f.source && f.disk.Original != "")):
 		return verify
 	case f.here.Original && f.disk.Partial:
 		return discard
@@ -122,7 +122,7 @@ const (
 func needsBackup(v fsm.View, t *fsm.Tree, without string) bool {
 	holders := slices.DeleteFunc(slices.Clone(t.Holders), func(h fsm.Holder) bool {
 		n := v.Node(h.Node)
-		return h.State == fsm.HolderFailed || h.Node == without || n != nil && n.ReportedLost
+		return h.State == fsm.HolderFailed || h.Node == without || (n != nil && n.ReportedLost)
 	})
 	switch {
 	case len(holders) != 1 || holders[0].State != fsm.HolderComplete:

@@ -70,7 +70,7 @@ func (x *exclusive) check(ctx context.Context, name string) error {
 
 func (x *exclusive) othersWrite(name string) bool {
 	info, err := os.Lstat(name)
-	if err != nil || localdata.IsVolatile(info.Name()) && !info.IsDir() {
+	if err != nil || (localdata.IsVolatile(info.Name()) && !info.IsDir()) {
 		return false
 	}
 	switch stat, mode := info.Sys().(*syscall.Stat_t), info.Mode(); {

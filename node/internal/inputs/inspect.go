@@ -114,7 +114,7 @@ func (o *Originals) differs(ctx context.Context, q comparison) (bool, error) {
 	}
 	var holds, same bool
 	err = o.examine(ctx, q.User, dir, func() { holds, same = localdata.Holds(dir), o.isSource(t, dir) })
-	if err != nil || !holds || same && t.User() == q.User {
+	if err != nil || !holds || (same && t.User() == q.User) {
 		return false, err
 	}
 	if info, _ := o.cache.Info(id); info.Original != dir {

@@ -148,7 +148,7 @@ func (l *loop) pass(v fsm.View, now, before needs, next *earliest) {
 	maps.DeleteFunc(l.records, func(id trees.ID, r *record) bool { return !ids[id] && r.doing == idle })
 	for id := range ids {
 		r, batch := l.recordOf(id), now.trees[id.String()]
-		if batch == 0 && v.TreeUsers(id.String()) == 0 || l.opts.NoExec {
+		if (batch == 0 && v.TreeUsers(id.String()) == 0) || l.opts.NoExec {
 			r.neededAt = time.Time{}
 		} else if batch > before.trees[id.String()] || r.neededAt.IsZero() {
 			r.neededAt = time.Now()

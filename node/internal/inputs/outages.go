@@ -159,7 +159,7 @@ func (o *Outages) Blocks(ctx context.Context, e *fsm.Experiment, s *fsm.Spec, st
 	if blocker == "" && stuck {
 		suspects = o.Silent(ctx, nil)
 	}
-	if blocker == "" && len(suspects) == 0 || ctx.Err() != nil {
+	if (blocker == "" && len(suspects) == 0) || ctx.Err() != nil {
 		return false
 	}
 	o.mu.Lock()

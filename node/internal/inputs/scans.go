@@ -162,7 +162,7 @@ func (s *Scans) queryScan(ctx context.Context, query server.ScanQuery) (api.Scan
 	s.mu.Lock()
 	c := s.byID[query.ID]
 	s.mu.Unlock()
-	if c == nil || c.user != query.User && !query.Admin {
+	if c == nil || (c.user != query.User && !query.Admin) {
 		return api.Scan{}, api.NewError(http.StatusNotFound, message.New("scan.not_found"))
 	}
 	if query.Cancel {

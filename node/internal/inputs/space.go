@@ -107,7 +107,7 @@ func (s *Space) tend(ctx context.Context) error {
 				due = true
 			case <-time.After(budgetEvery):
 				now := s.budget.Room(diskbudget.Cache)
-				due = time.Since(began) > measureEvery || now != room && min(now, room) < 0
+				due = time.Since(began) > measureEvery || (now != room && min(now, room) < 0)
 			}
 		}
 	}
@@ -237,7 +237,7 @@ func (s *Space) victims() []trees.ID {
 // last copy is still needed, but not which machines are reachable.
 func hasStandIn(t *fsm.Tree, self string, online map[string]bool) bool {
 	others := slices.DeleteFunc(t.Sources(), func(h fsm.Holder) bool {
-		return h.Node == self || h.Original && t.Kind == fsm.TreeEnvironment
+		return h.Node == self || (h.Original && t.Kind == fsm.TreeEnvironment)
 	})
 	return len(others) == 0 || slices.ContainsFunc(others, func(h fsm.Holder) bool { return online[h.Node] })
 }

@@ -127,7 +127,7 @@ func (d *directories) probeDirectory(ctx context.Context, name sched.Directory, 
 	holds := false
 	err := d.examine(ctx, name.User, name.Path, func() { holds = localdata.Holds(name.Path) })
 	present := err == nil && holds
-	isOutage := errors.Is(err, errStalled) || !present && len(d.outages.Silent(ctx, []string{name.Path})) > 0
+	isOutage := errors.Is(err, errStalled) || (!present && len(d.outages.Silent(ctx, []string{name.Path})) > 0)
 	defer d.wakeup.send()
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -146,7 +146,7 @@ func (w *Views) refresh(needed map[viewer]demand) time.Time {
 
 func (w *Views) prepare(ctx context.Context, who viewer) error {
 	user, err := w.accountOf(ctx, who.user)
-	if err != nil || user != nil && user.UID == account.Nobody { // her first run gives her an ID
+	if err != nil || (user != nil && user.UID == account.Nobody) { // her first run gives her an ID
 		return err
 	}
 	id, err := trees.ParseID(who.tree)

@@ -257,7 +257,7 @@ func (w writer) end(x *Event, e *fsm.Experiment, a *fsm.Attempt, h fsm.Happening
 	if a != nil && !a.Open() && a.Class != fsm.ClassCancelled && a.Class != fsm.ClassPaused {
 		p := a.Blamed()
 		x.Machine, x.ExitCode, x.Class = w.nodeName(p.Node), a.ExitCode, string(a.Class)
-		if e.Token != a.Token || !e.Status.Ended() && e.Status != fsm.Held {
+		if e.Token != a.Token || (!e.Status.Ended() && e.Status != fsm.Held) {
 			status, reason = fsm.Failed, a.Message
 		}
 		if a.Class == fsm.ClassCompleted {

@@ -124,7 +124,7 @@ func TestRedirectsPassTheGuard(t *testing.T) {
 		"/loop":                              "example.com",
 	} {
 		err := c.send(t.Context(), "http://example.com"+path, fsm.New().View(), Content{ID: "n1"})
-		if n := arrived.Swap(0); (n == 1) != (problem == "") || (err == nil) != (problem == "") || err != nil && !strings.Contains(err.Error(), problem) {
+		if n := arrived.Swap(0); (n == 1) != (problem == "") || (err == nil) != (problem == "") || (err != nil && !strings.Contains(err.Error(), problem)) {
 			t.Errorf("%s: arrived %d times with the error %v, want %q", path, n, err, problem)
 		}
 	}

@@ -101,7 +101,7 @@ func (s *station) expect(requests, problem string) {
 	if got := strings.Join(s.requests, ", "); got != requests {
 		s.t.Errorf("requests:\n got %s\nwant %s", got, requests)
 	}
-	if got := s.State().View().Subscription("s1").Problem; !strings.HasPrefix(got, problem) || problem == "" && got != "" {
+	if got := s.State().View().Subscription("s1").Problem; !strings.HasPrefix(got, problem) || (problem == "" && got != "") {
 		s.t.Errorf("the problem is %q, want %q", got, problem)
 	}
 	s.requests = nil

@@ -121,11 +121,11 @@ func markdownEscape(s string) string {
 	var b strings.Builder
 	begins := true
 	for _, r := range s {
-		if strings.ContainsRune("\\`*_{}[]<>#|~:!", r) || begins && strings.ContainsRune("-+=", r) {
+		if strings.ContainsRune("\\`*_{}[]<>#|~:!", r) || (begins && strings.ContainsRune("-+=", r)) {
 			b.WriteByte('\\')
 		}
 		b.WriteRune(r)
-		begins = r == '\n' || begins && r == ' '
+		begins = r == '\n' || (begins && r == ' ')
 	}
 	return noMention(b.String())
 }

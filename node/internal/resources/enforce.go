@@ -73,7 +73,7 @@ func (g *Guard) enforce(v fsm.View, running []*attempt) (stops []stop, headroom 
 	}
 	own := int64(math.MaxInt64)
 	for _, a := range running {
-		if a.limit == 0 || a.stopped || a.meter.Accounted() && a.unified == 0 { // or the kernel enforces it
+		if a.limit == 0 || a.stopped || (a.meter.Accounted() && a.unified == 0) { // or the kernel enforces it
 			continue
 		}
 		own = min(own, a.limit-a.used())
@@ -188,7 +188,7 @@ func (g *Guard) investigate(ctx context.Context) {
 			s = g.shm.cause
 		}
 		// Without a culprit, the cause is files outside the runs, if there are enough of those.
-		if culprit != nil || p.headroom() < 0 && g.shm.unclaimed-shm > p.margin {
+		if culprit != nil || (p.headroom() < 0 && g.shm.unclaimed-shm > p.margin) {
 			g.o.Shortages.Record(s)
 		}
 	}

@@ -214,7 +214,7 @@ func (g *Guard) pollLocked(now time.Time, force bool) (time.Duration, []stop) {
 	for i, a := range running {
 		a.notePeaks()
 		live[i] = a.usage
-		if over := a.share.Memory > 0 && a.used() > int64(a.share.Memory); sampled[i] || over && a.oomScores == nil {
+		if over := a.share.Memory > 0 && a.used() > int64(a.share.Memory); sampled[i] || (over && a.oomScores == nil) {
 			a.prefer(over)
 		}
 	}

@@ -252,7 +252,7 @@ func (c *Charts) remote(ctx context.Context, q curves.MetricsRequest) (curves.Cu
 	if (q.Offset != nil || len(q.Rows) > 0) && resp.Header.Get(rowsHeader) == "" {
 		return curves.Curves{}, fmt.Errorf("request metrics from node %s: its version serves no rows: %w", q.Attempt.Node, errors.ErrUnsupported)
 	}
-	if (q.History && q.Attempt.Number > 1 || q.Peaks) && resp.Header.Get(historyHeader) == "" {
+	if ((q.History && q.Attempt.Number > 1) || q.Peaks) && resp.Header.Get(historyHeader) == "" {
 		return curves.Curves{}, fmt.Errorf("request metrics from node %s: its version serves no history: %w", q.Attempt.Node, errors.ErrUnsupported)
 	}
 	var got curves.Curves

@@ -168,7 +168,7 @@ func (o *opened) compare(a *fsm.Attempt, planned int) resume.Progress {
 	bar.Took = first.EndedAt.Sub(first.StartedAt)
 	found, scale := history.Confirm(h.Scale, bar, time.Since(a.StartedAt))
 	// A higher total must be noticed before the first checkpoint proves the resume.
-	continues := found == history.Continued || found == history.Undecided && h.Scale.Now.Start() > 1
+	continues := found == history.Continued || (found == history.Undecided && h.Scale.Now.Start() > 1)
 	if total, before := h.Scale.Now.Total(), h.Scale.First.Total(); continues && before > 0 && total > max(before, planned) {
 		return resume.Progress{Longer: true, Evidence: message.New("resume.longer", "total", total, "before", max(before, planned))}
 	}

@@ -179,7 +179,7 @@ func known(a *fsm.Attempt) history.Continuation {
 	switch t := a.Takeover; {
 	case a.Verdict == fsm.VerdictResumed:
 		return history.Continued
-	case t == nil || t.Inferred && a.Open():
+	case t == nil || (t.Inferred && a.Open()):
 		return history.Undecided
 	case t.Loaded:
 		return history.Continued
@@ -200,7 +200,7 @@ func (c *Charts) saveOf(ctx context.Context, a *fsm.Attempt, o *opened) (at time
 	case !listed && a.Restored != nil:
 		return a.Restored.At, true
 	}
-	return newest, !newest.IsZero() || !a.Continues() && c.Member.State().View().Predecessor(a) != nil
+	return newest, !newest.IsZero() || (!a.Continues() && c.Member.State().View().Predecessor(a) != nil)
 }
 
 // takeoverOf returns the record of an attempt's start, or nil if it is too early for one. observed

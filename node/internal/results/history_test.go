@@ -255,7 +255,7 @@ func TestInterruptionsChangeNothing(t *testing.T) {
 				}
 			}()
 			want, got := m.report(m.train(p, nil), !p.Noisy), m.report(m.train(p, kills), !p.Noisy)
-			if want.BestHas != want.Result || got.claims && got.BestHas != got.Result {
+			if want.BestHas != want.Result || (got.claims && got.BestHas != got.Result) {
 				t.Errorf("a best checkpoint lacks its result: %+v undisturbed, %+v interrupted", want, got)
 			}
 			if p.Rechecks == "loaded" { // with no training left, that evaluation passes for a final test

@@ -27,7 +27,7 @@ func (f runFiles) Inputs(ctx context.Context) map[string]runs.Input {
 	l := f.inherited
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.files != nil || f.dir == "" && time.Since(l.tried) < inheritedRetry {
+	if l.files != nil || (f.dir == "" && time.Since(l.tried) < inheritedRetry) {
 		return l.files
 	}
 	l.tried = time.Now()

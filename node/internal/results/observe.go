@@ -137,7 +137,7 @@ func (c *Charts) commit(ctx context.Context, x *observation, command fsm.Command
 // outside returns the paths on this machine's own disks that an attempt has newly been seen to
 // write to: those of its checkpoints, and the outputs in its command once they have changed.
 func (x *observation) outside(v fsm.View, a *fsm.Attempt, final bool) (paths []string) {
-	if !final && time.Now().Before(x.outputsAt) || len(a.Outside) >= fsm.MaxOutside {
+	if (!final && time.Now().Before(x.outputsAt)) || len(a.Outside) >= fsm.MaxOutside {
 		return nil
 	}
 	x.outputsAt = time.Now().Add(outputsEvery)

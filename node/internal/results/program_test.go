@@ -98,7 +98,7 @@ func newProgram(r *rand.Rand) program {
 	}
 	hasSteps := p.Counter != "epoch" && p.Counter != "rows" && p.Format != "wandb"
 	p.CountsAfter = hasSteps && (p.Format != "events" || !p.LogsEpoch) && chance(3) // or one step has two epochs
-	if p.Format == "printed" || p.Counter == "rows" && p.Files != "rewrite" {
+	if p.Format == "printed" || (p.Counter == "rows" && p.Files != "rewrite") {
 		p.Rechecks = oneOf(r, "", "loaded", "always")
 	}
 	countsOn := p.Counter == "global" || p.Counter == "epochs"
@@ -220,7 +220,7 @@ func (p *process) record(name string, value float64, done, batch int) {
 	if p.number == 1 && p.Flushes != 0 && done >= p.Flushes {
 		return
 	}
-	isSilent := p.Loss == "never" || p.EpochLast == "loss" && p.Loss != "early"
+	isSilent := p.Loss == "never" || (p.EpochLast == "loss" && p.Loss != "early")
 	if isSilent && name == "train_loss" {
 		return
 	}
@@ -230,7 +230,7 @@ func (p *process) record(name string, value float64, done, batch int) {
 	}
 	step := map[string]int{"epochs": epoch, "global": 50 * (done*p.Batches + batch), "process": 50 * steps, "epoch": 50 * batch}[p.Counter]
 	row := map[string]any{name: value}
-	if p.LogsEpoch || p.Counter == "epochs" && p.Format != "events" {
+	if p.LogsEpoch || (p.Counter == "epochs" && p.Format != "events") {
 		row["epoch"] = epoch
 	}
 	if p.Counter != "epochs" && p.Counter != "rows" && p.Format != "wandb" && p.Format != "events" {
@@ -380,7 +380,7 @@ func (p *process) start() {
 		p.record("val_acc", max(0.1, p.state.Score), 0, 0)
 	}
 	loaded := p.state.Done > 0
-	switch rechecks := p.Rechecks == "always" || p.Rechecks == "loaded" && loaded; {
+	switch rechecks := p.Rechecks == "always" || (p.Rechecks == "loaded" && loaded); {
 	case rechecks && p.Format != "printed":
 		p.record("val_acc", max(0.1, p.state.Score), max(0, p.state.Done-1), p.Batches)
 	case rechecks:

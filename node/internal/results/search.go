@@ -163,7 +163,7 @@ func (w *TrialWatcher) score(ctx context.Context, v fsm.View, a *fsm.Attempt) (*
 // chosen before a tenth of the training, because validation may not have run until then.
 func settled(v fsm.View, b *fsm.Batch, all []api.MetricSeries, at printed.Progress, completed bool) (*fsm.Search, uint64) {
 	s := *b.Spec.Search
-	farEnough := completed || at.Epochs > 0 && at.Epoch >= 2 && at.Fraction >= firstCheckShare
+	farEnough := completed || (at.Epochs > 0 && at.Epoch >= 2 && at.Fraction >= firstCheckShare)
 	all = slices.DeleteFunc(slices.Clone(all), func(s api.MetricSeries) bool { return len(s.Key) > fsm.MaxMetricName })
 	counts, names := map[string]uint64{}, curves.Keys(all)
 	for i := range all {
@@ -173,7 +173,7 @@ func settled(v fsm.View, b *fsm.Batch, all []api.MetricSeries, at printed.Progre
 		r := v.PickObjective(b, unabridged(all))
 		// A score that has not changed yet may be slow to start, and an evaluation may come only
 		// after the training.
-		final := !r.Guessed || r.Skipped == "" && metricname.SplitOf(r.Metric, names).HeldOut()
+		final := !r.Guessed || (r.Skipped == "" && metricname.SplitOf(r.Metric, names).HeldOut())
 		hasWaited := at.Fraction >= validationShare && !r.Fallback
 		if r.Metric != "" && (completed || final || hasWaited) {
 			s.Metric, s.Goal = r.Metric, r.Goal

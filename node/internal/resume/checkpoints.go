@@ -289,7 +289,7 @@ func matches(pattern, elements []string) bool {
 		next := make([]bool, len(reached))
 		for i := range next {
 			if part == "**" {
-				next[i] = reached[i] || i > 0 && next[i-1]
+				next[i] = reached[i] || (i > 0 && next[i-1])
 			} else if i > 0 && reached[i-1] {
 				next[i], _ = path.Match(part, elements[i-1])
 			}

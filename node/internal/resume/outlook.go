@@ -49,7 +49,7 @@ func (f *Facts) foresee(t *training, known *fsm.Outlook, list func() []runs.File
 		from, matched = f.expectedSave(list())
 		// A suitable file that is being overwritten matches no save for a moment.
 		hadSuitable := known != nil && !beforeSuitable.Of(known.Why)
-		if !matched || from.path == "" && hadSuitable {
+		if !matched || (from.path == "" && hadSuitable) {
 			return known
 		}
 	}
@@ -80,9 +80,9 @@ func (f *Facts) expectedSave(files []runs.File) (best saved, matched bool) {
 		save, dir, base := bySize[file.Size], path.Dir(file.Path), path.Base(file.Path)
 		matched = matched || save.Optimizer
 		isPart := optimizerFile.MatchString(base)
-		isUnsuitable := unsuitable.MatchString(base) || saves.IsBest(file.Path) || isPart && unsuitable.MatchString(path.Base(dir))
+		isUnsuitable := unsuitable.MatchString(base) || saves.IsBest(file.Path) || (isPart && unsuitable.MatchString(path.Base(dir)))
 		if save.Optimizer && !isUnsuitable && !best.complete {
-			best = saved{path: file.Path, complete: save.Weights && !isPart || isPart && whole[dir]}
+			best = saved{path: file.Path, complete: (save.Weights && !isPart) || (isPart && whole[dir])}
 		}
 	}
 	return best, matched

@@ -155,10 +155,10 @@ func FallBack(rejected *fsm.Attempt, facts *Facts) *fsm.Addition {
 func (t *training) option() (best Fact) {
 	given, start := false, ""
 	for _, o := range t.options {
-		if best.Name == "" || o.Accepted && !best.Accepted {
+		if best.Name == "" || (o.Accepted && !best.Accepted) {
 			best = o
 		}
-		given, start = given || o.Accepted && o.Given, cmp.Or(start, o.Start)
+		given, start = given || (o.Accepted && o.Given), cmp.Or(start, o.Start)
 	}
 	best.Given, best.Start = given, start
 	return best

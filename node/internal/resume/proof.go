@@ -194,8 +194,8 @@ type Exit struct {
 // JudgeExit returns why an attempt's tentative addition is rejected, or a warning about its result.
 func (f *Facts) JudgeExit(a *fsm.Attempt, x Exit) (rejected, warning message.Message) {
 	t, stepped := f.training(), len(f.of(kindStep, false)) > 0
-	tentative := f.applied(a) || a.Addition != nil && a.Addition.Tentative && !a.Addition.Automatic
-	showsNoWork := !stepped || !x.Saved && !x.Repeated && a.Verdict == ""
+	tentative := f.applied(a) || (a.Addition != nil && a.Addition.Tentative && !a.Addition.Automatic)
+	showsNoWork := !stepped || (!x.Saved && !x.Repeated && a.Verdict == "")
 	switch {
 	case x.Failed && tentative && !stepped && !x.Saved:
 		return message.New("resume.rejected_failed"), warning

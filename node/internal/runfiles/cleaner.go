@@ -158,7 +158,7 @@ func (d *Cleaner) deleteListed(ctx context.Context, a *fsm.Attempt) (shrunk bool
 	}
 	for rank, part := range a.Parts() {
 		removed, err := d.Archive.DeleteListed(ctx, runs.OfRank(a, rank))
-		shrunk = shrunk || removed && part.Node == d.Member.ID()
+		shrunk = shrunk || (removed && part.Node == d.Member.ID())
 		if err != nil && ctx.Err() == nil {
 			d.again[a.Experiment] = true
 			d.Logger.WarnContext(ctx, "could not remove some deleted checkpoints; retrying in a minute", "experiment", a.Experiment, "error", err)

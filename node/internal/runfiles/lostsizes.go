@@ -38,7 +38,7 @@ func (k *Expirer) watchLosses(ctx context.Context) {
 func (k *Expirer) discountLost(ctx context.Context) {
 	v := k.Member.State().View()
 	for a, p := range v.PartsWithFiles() {
-		if n := v.Node(p.Node); n != nil && !n.Removed || p.StartedAt.IsZero() {
+		if n := v.Node(p.Node); (n != nil && !n.Removed) || p.StartedAt.IsZero() {
 			continue
 		}
 		run := runs.OfRank(a, a.Rank(p.Node))

@@ -126,7 +126,7 @@ func describe(processes []Process) []*entry {
 // line and initial environment; the ranks that Lightning starts have only the command line.
 func isWorker(p, parent Process) bool {
 	return slices.Contains(p.args(), "--multiprocessing-fork") ||
-		p.Dir().Read("cmdline") == parent.Dir().Read("cmdline") && p.Dir().Read("environ") == parent.Dir().Read("environ")
+		(p.Dir().Read("cmdline") == parent.Dir().Read("cmdline") && p.Dir().Read("environ") == parent.Dir().Read("environ"))
 }
 
 // spyOn reads the stacks that are still missing. A failure leaves them to the next method.
@@ -168,7 +168,7 @@ func (e *entry) askHandler(ctx context.Context, t Target) {
 		e.shown.State, e.shown.File = now.State()
 	}
 	blocked := e.shown.State == api.ProcessWaitsForFile || e.shown.State == api.ProcessBlocked
-	if e.shown.State == api.ProcessStopped || t.Cautious && blocked {
+	if e.shown.State == api.ProcessStopped || (t.Cautious && blocked) {
 		e.problem = message.New("stall.no_response")
 		return
 	}

@@ -22,7 +22,7 @@ const (
 func isHookFile(kind, target, fd string) bool {
 	name := "cvlab-" + kind + "-" + fd
 	return target == "/memfd:"+name+" (deleted)" ||
-		strings.HasPrefix(target, "/dev/shm/"+name+".") && strings.HasSuffix(target, " (deleted)")
+		(strings.HasPrefix(target, "/dev/shm/"+name+".") && strings.HasSuffix(target, " (deleted)"))
 }
 
 // hookDescriptors returns the descriptors of the process's files of a kind.

@@ -47,7 +47,7 @@ func readProcess(pid int) (Process, bool) {
 // the helpers that libraries start, whose activity says nothing about the program's.
 func (t Table) Job(rec supervisor.Record, life supervisor.Life) []Process {
 	queue := slices.Clone(t[life.Supervisor.PID])
-	if rec.Container != nil && rec.Container.Runtime.Kind == container.Docker || t.runsDocker(life.Supervisor.PID) {
+	if (rec.Container != nil && rec.Container.Runtime.Kind == container.Docker) || t.runsDocker(life.Supervisor.PID) {
 		// Its processes descend from the Docker daemon.
 		mark := supervisor.Mark(life.Nonce)
 		for _, children := range t {
@@ -76,7 +76,7 @@ func (t Table) Job(rec supervisor.Record, life supervisor.Life) []Process {
 
 // runsDocker reports whether a Docker client descends from a process.
 func (t Table) runsDocker(pid int) bool {
-	return slices.ContainsFunc(t[pid], func(p Process) bool { return p.Name == "docker" || p.PID != pid && t.runsDocker(p.PID) })
+	return slices.ContainsFunc(t[pid], func(p Process) bool { return p.Name == "docker" || (p.PID != pid && t.runsDocker(p.PID)) })
 }
 
 // isHelper reports whether p is multiprocessing's resource tracker, or the W&B service, which keeps

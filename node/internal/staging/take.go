@@ -57,7 +57,7 @@ func (j *job) take(ctx context.Context, name, into string) (archive.Restored, bo
 	delete(j.copies, name)
 	dir := filepath.Join(j.dir, name)
 	defer j.area.remove(dir) // if it is not used, its replacement needs the space
-	valid := c.Complete && (c.Final || len(c.HeldBack) > 0) || time.Since(j.filledAt) < provisionalFor
+	valid := (c.Complete && (c.Final || len(c.HeldBack) > 0)) || time.Since(j.filledAt) < provisionalFor
 	if !exists || !valid || os.Rename(dir, into) != nil {
 		return archive.Restored{}, false
 	}

@@ -59,7 +59,7 @@ func (a activity) progressedSince(old activity) bool {
 	// Redraws are writes too, and storage counts them in pages of an unknown size.
 	redrawn := uint64(max(0, a.Output.Size-old.Output.Size))
 	for pid, now := range a.Writes {
-		if was := old.Writes[pid]; redrawn == 0 && now.Stored > was.Stored || now.All >= was.All+redrawn+bulkWrite {
+		if was := old.Writes[pid]; (redrawn == 0 && now.Stored > was.Stored) || now.All >= was.All+redrawn+bulkWrite {
 			return true
 		}
 	}
@@ -122,5 +122,5 @@ func hashOf(name string, info fs.FileInfo) uint64 {
 // are in cvlab's journal beside them.
 func isBackground(name string) bool {
 	return name == metrics.SystemFile ||
-		path.Base(path.Dir(name)) == "wandb" && !strings.HasPrefix(path.Base(name), "cvlab-")
+		(path.Base(path.Dir(name)) == "wandb" && !strings.HasPrefix(path.Base(name), "cvlab-"))
 }

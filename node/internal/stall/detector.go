@@ -83,5 +83,5 @@ func (f *fileWait) observe(blocked bool) {
 	if blocked {
 		f.share += weight
 	}
-	f.waits = f.share > 0.6 || f.waits && f.share > 0.3
+	f.waits = f.share > 0.6 || (f.waits && f.share > 0.3)
 }

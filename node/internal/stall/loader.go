@@ -114,7 +114,7 @@ func (w *loaderWindow) limit(x waiting) string {
 	var fetching, computing, queued float64
 	for i, s := range w.samples[1:] { // workers may live for only one epoch
 		for process, c := range s {
-			if x.workers == 0 && process != x.process || x.workers > 0 && c.Elapsed > 0 {
+			if (x.workers == 0 && process != x.process) || (x.workers > 0 && c.Elapsed > 0) {
 				continue
 			}
 			fetching, computing, queued = fetching+c.Fetching, computing+c.Computing, queued+c.Queued

@@ -78,7 +78,7 @@ func TestLoaderAdvice(t *testing.T) {
 			}
 			w.observe(sampleAt(float64(10*i+5), c.ranks...), c.utilization)
 		}
-		if got := w.assessment.show(); (got == nil) != (c.limit == "") || got != nil && (got.Limit != c.limit || !strings.Contains(got.Sentence, c.text)) {
+		if got := w.assessment.show(); (got == nil) != (c.limit == "") || (got != nil && (got.Limit != c.limit || !strings.Contains(got.Sentence, c.text))) {
 			t.Errorf("%s: got %+v, want %q with %q", name, got, c.limit, c.text)
 		}
 	}

@@ -193,10 +193,10 @@ func (s *Service) handOver(ctx context.Context) {
 
 		busy := s.handOverInputs(ctx, only, staying, tried)
 		busy = s.copies.HandOver(ctx, only.experiments(), false) || busy
-		if !hasFirst || !next.over && s.makeSecondCopies(ctx, next, tried) {
+		if !hasFirst || (!next.over && s.makeSecondCopies(ctx, next, tried)) {
 			second = stall{}
 		}
-		if busy || hasFirst && !next.over {
+		if busy || (hasFirst && !next.over) {
 			first = stall{}
 		}
 		pause := min(max(time.Since(began), 500*time.Millisecond), stuckAfter/2)
@@ -235,7 +235,7 @@ func (s *Service) note(left int, idle bool) (ended bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.stuck = idle && left > 0 && !h.retry
-	ended = !s.draining() || idle && time.Since(h.asked) > abandonAfter
+	ended = !s.draining() || (idle && time.Since(h.asked) > abandonAfter)
 	if ended {
 		h.asked = time.Time{}
 		s.copies.SetLeaving(false)

@@ -82,7 +82,7 @@ func (w *watcher) look(v fsm.View, self string, short message.Message, x exposur
 			w.last[problem] = now
 		}
 		reported := slices.Contains(n.StorageProblems, problem)
-		if !reported && !detail.IsZero() || reported && now.Sub(w.last[problem]) >= overAfter {
+		if (!reported && !detail.IsZero()) || (reported && now.Sub(w.last[problem]) >= overAfter) {
 			reports = append(reports, &fsm.ReportStorage{Node: self, Problem: problem, Detail: detail})
 		}
 	}

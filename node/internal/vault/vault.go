@@ -55,7 +55,7 @@ func about(n fsm.SecretName) []byte {
 func (v *Vault) Seal(name fsm.SecretName, value string, only ...string) ([]fsm.SealedCopy, error) {
 	var copies []fsm.SealedCopy
 	for n := range v.State.View().Nodes() {
-		if n.Removed || len(n.SealKey) == 0 || len(only) > 0 && !slices.Contains(only, n.ID) {
+		if n.Removed || len(n.SealKey) == 0 || (len(only) > 0 && !slices.Contains(only, n.ID)) {
 			continue
 		}
 		public, err := hpke.MLKEM768X25519().NewPublicKey(n.SealKey)

@@ -64,7 +64,7 @@ func (c *Client) upgrade(ctx context.Context, path string, query url.Values, pro
 		if is {
 			err = refusal
 		}
-		if is && refusal.Status != http.StatusServiceUnavailable || ctx.Err() != nil {
+		if (is && refusal.Status != http.StatusServiceUnavailable) || ctx.Err() != nil {
 			return nil, err
 		}
 		failed = err

@@ -42,7 +42,7 @@ func (c *Client) TakeProgram(ctx context.Context, node string, step api.ProgramS
 	}
 	for try := range 6 + len(c.Servers) {
 		err = c.send(ctx, nodePath(node, "/program"), nil, "application/json", bytes.NewReader(body), &of)
-		if no, refused := errors.AsType[*api.Error](err); err == nil || refused && no.Status != http.StatusServiceUnavailable {
+		if no, refused := errors.AsType[*api.Error](err); err == nil || (refused && no.Status != http.StatusServiceUnavailable) {
 			return of, err
 		}
 		c.current.Add(1)

@@ -68,7 +68,7 @@ func (k known) matches(who string, user *fsm.Person) bool {
 	if strings.Contains(who, "@") {
 		return sameAddress(k.email, who)
 	}
-	return who == "*" || user != nil && strings.EqualFold(who, user.Name)
+	return who == "*" || (user != nil && strings.EqualFold(who, user.Name))
 }
 
 // sameAddress compares email addresses or domains case-insensitively. Comparing the lengths

@@ -28,7 +28,7 @@ type userCredentials struct {
 func credentialsByUser(v fsm.View, now time.Time) map[string]userCredentials {
 	all := map[string]userCredentials{}
 	for a := range v.AllAccess() {
-		if a.Kind == fsm.AccessJoin || a.Kind == fsm.AccessLogin && !isInvitation(a) || v.Orphaned(a) {
+		if a.Kind == fsm.AccessJoin || (a.Kind == fsm.AccessLogin && !isInvitation(a)) || v.Orphaned(a) {
 			continue
 		}
 		c := all[a.User]
@@ -66,7 +66,7 @@ func (c *userCredentials) add(v fsm.View, a *fsm.Access) {
 
 // laterOf returns the credential that expires later. a may be nil.
 func laterOf(a, b *fsm.Access) *fsm.Access {
-	if a == nil || b.ExpiresAt.IsZero() || !a.ExpiresAt.IsZero() && b.ExpiresAt.After(a.ExpiresAt) {
+	if a == nil || b.ExpiresAt.IsZero() || (!a.ExpiresAt.IsZero() && b.ExpiresAt.After(a.ExpiresAt)) {
 		return b
 	}
 	return a

@@ -170,7 +170,7 @@ func (s *Users) ListSessions(w http.ResponseWriter, r *http.Request) error {
 func (s *Users) RevokeSession(w http.ResponseWriter, r *http.Request) error {
 	id, who := handler.PathValue(r, "session"), handler.CallerOf(r)
 	a := s.Cluster.State().View().AccessByID(id)
-	if a == nil || a.Kind != fsm.AccessSession || a.User != who.User && !who.Role.Allows(fsm.Admin) {
+	if a == nil || a.Kind != fsm.AccessSession || (a.User != who.User && !who.Role.Allows(fsm.Admin)) {
 		return api.NewError(http.StatusNotFound, message.New("api.session_not_found"), message.New("api.list_sessions"))
 	}
 	if _, err := s.Commit(w, r, &fsm.Revoke{ID: id}); err != nil {

@@ -41,7 +41,7 @@ func (s *Users) RemoveUser(w http.ResponseWriter, r *http.Request) error {
 	}
 	stepwise := before.Version() < fsm.Version17
 	result, err := s.Commit(w, r, &fsm.SetRole{User: name})
-	if stepwise && (err == nil || result.Code == fsm.NotFound && before.Mentions(name)) {
+	if stepwise && (err == nil || (result.Code == fsm.NotFound && before.Mentions(name))) {
 		err = s.stopStepwise(w, r, name)
 	}
 	if err == nil && gives {

@@ -39,7 +39,7 @@ func (o *observer) judge(ctx context.Context, job Job) (v saveCheck, err error) 
 	if err != nil {
 		return v, err
 	}
-	killed := job.State == Killed || job.State == Lost && o.quiet.Rev > 0
+	killed := job.State == Killed || (job.State == Lost && o.quiet.Rev > 0)
 	if job.State == Lost && len(l.saves) > 0 {
 		l.at = l.saves[0].written // it may have been the moment of the failure
 		l.unsynced = true
@@ -71,7 +71,7 @@ func (o *observer) damage(l *look, f file, killed bool) runs.Cause {
 	// A job may empty a small file on purpose, but hardly a checkpoint.
 	rewriting := killed && was.Content.Size > 0 && l.at.Sub(f.written) < plan.BurstGap
 	mayBeSave := f.Checkpoint || was.Content.Size >= plan.LargeFile
-	emptied := f.size() == 0 && (rewriting || mayBeSave && l.at.Sub(f.written) < staysOpen)
+	emptied := f.size() == 0 && (rewriting || (mayBeSave && l.at.Sub(f.written) < staysOpen))
 	switch {
 	case f.open() && !f.whole && (killed || f.size() < was.Content.Size):
 		return runs.CauseOpen
@@ -125,7 +125,7 @@ func (o *observer) unfinished(l *look, quiet time.Duration) string {
 	}
 	if !known {
 		_, oldDir := o.quiet.Shape.Dirs[path.Dir(last.Path)]
-		if several := len(l.saves) > 1 && !l.saves[1].touched || !oldDir && path.Dir(last.Path) != "."; several && age < quiet {
+		if several := (len(l.saves) > 1 && !l.saves[1].touched) || (!oldDir && path.Dir(last.Path) != "."); several && age < quiet {
 			return last.Path
 		}
 		return ""
@@ -207,7 +207,7 @@ func predecessor(earlier []store.Entry, name string) (found store.Entry, ok bool
 			return e, true
 		}
 		same := role(e.Path) == role(name)
-		if better := same && !exact || same == exact && !e.Modified.Before(found.Modified); better && series(e.Path) == want {
+		if better := (same && !exact) || (same == exact && !e.Modified.Before(found.Modified)); better && series(e.Path) == want {
 			found, ok, exact = e, true, same
 		}
 	}
@@ -225,7 +225,7 @@ func (o *observer) followed(l *look, last file, e store.Entry, delay time.Durati
 		}
 		_, overwritten := o.quiet.Entry(f.Path)
 		isInSeries := !overwritten && series(f.Path) == want
-		if f.Path == e.Path || isInSeries && (!shard || role(f.Path) == role(e.Path)) {
+		if f.Path == e.Path || (isInSeries && (!shard || role(f.Path) == role(e.Path))) {
 			return true
 		}
 	}

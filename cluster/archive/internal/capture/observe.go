@@ -128,7 +128,7 @@ func (o *observer) look(tree *rundir.Tree, at time.Time, job Job) (*look, error)
 		was, _ := o.quiet.Entry(f.Path)
 		f.touched = was.Content.Size == f.size() && was.Modified.Equal(f.Modified())
 		f.inherited = tree.Inputs.Inherited(f.Path, f.size(), f.Modified())
-		isComplete := f.inherited && f.Stamp.Changed().Before(job.Started) || o.complete[f.Hash]
+		isComplete := (f.inherited && f.Stamp.Changed().Before(job.Started)) || o.complete[f.Hash]
 		probed[f.Media]++
 		if probed[f.Media] <= maxProbed && !isComplete {
 			o.examine(dir, f, l.at, job.State == Running)
@@ -214,7 +214,7 @@ func (o *observer) examine(dir *rundir.Dir, f *file, now time.Time, running bool
 		return
 	}
 	f.probe = o.probe(dir, *f, now, running)
-	f.Stream = f.continued || f.open() && o.keptOpen(*f, now)
+	f.Stream = f.continued || (f.open() && o.keptOpen(*f, now))
 	if f.Stream {
 		o.streams[f.Path] = true
 	} else {
@@ -232,7 +232,7 @@ func (o *observer) keptOpen(f file, now time.Time) bool {
 	case openFor <= staysOpen:
 		return false
 	case openFor > slowestSave+progress.ReadingTime(f.size()):
-		return !f.Checkpoint || !f.truncated && f.size() >= was.Content.Size
+		return !f.Checkpoint || (!f.truncated && f.size() >= was.Content.Size)
 	case f.Checkpoint:
 		return f.whole && now.Sub(f.written) > staysOpen // the job has only forgotten to close it
 	}

@@ -37,7 +37,7 @@ func (w *watcher) change(l *look) change {
 }
 
 // isReadable reports whether a changed file belongs into a quiet snapshot.
-func (w *watcher) isReadable(l *look, f file) bool { return f.Stream || !f.open() && !w.cutOff(l, f) }
+func (w *watcher) isReadable(l *look, f file) bool { return f.Stream || (!f.open() && !w.cutOff(l, f)) }
 
 // lastRead returns the newest entry of a file that has its content.
 func (w *watcher) lastRead(name string) (store.Entry, bool) {

@@ -96,7 +96,7 @@ func (r *reader) readChanged(ctx context.Context, todo []file, earlier func(stri
 			entries[f.Path] = f.settled(e, at)
 		case !vanished(err):
 			return nil, err
-		case order(f) == 2 || busy && !f.heavy() || errors.Is(err, fs.ErrPermission):
+		case order(f) == 2 || (busy && !f.heavy()) || errors.Is(err, fs.ErrPermission):
 			changedGroups[f.Group] = f.Group != ""
 		default:
 			r.failures++

@@ -36,12 +36,12 @@ func (a *Archiver) Saved(run runs.Ref) (saved time.Time, err error) {
 // lastSave returns the modification time of the newest file that may be a checkpoint.
 func (a *Archiver) lastSave(s *snapshot.Snapshot) (at time.Time) {
 	for _, e := range s.Entries {
-		if !e.Modified.After(at) || runs.Bookkeeping(e.Path) && !strings.HasPrefix(e.Path, snapshot.KeptPrefix) {
+		if !e.Modified.After(at) || (runs.Bookkeeping(e.Path) && !strings.HasPrefix(e.Path, snapshot.KeptPrefix)) {
 			continue
 		}
 		t := a.Catalog.Classifier.Traits(e.Path)
 		isStream := t.Stream || slices.Contains(s.Streams, e.Path)
-		mayBeCheckpoint := t.Checkpoint || !t.Text && e.Content.Size >= plan.LargeFile
+		mayBeCheckpoint := t.Checkpoint || (!t.Text && e.Content.Size >= plan.LargeFile)
 		if !t.Media && !isStream && mayBeCheckpoint {
 			at = e.Modified
 		}

@@ -131,7 +131,7 @@ func (w *watcher) step(ctx context.Context) (time.Duration, error) {
 		return LookEvery, err
 	}
 	l, err := w.look(tree, begun, Job{State: Running})
-	if err != nil || len(l.changed) > 0 && !w.running() { // its death has closed its files
+	if err != nil || (len(l.changed) > 0 && !w.running()) { // its death has closed its files
 		w.streams = streams
 		return LookEvery, err
 	}
@@ -153,14 +153,14 @@ func (w *watcher) step(ctx context.Context) (time.Duration, error) {
 	}
 	idle := max(min(LookEvery, w.heavy.quiet(), w.light.quiet()), rest)
 	differs := len(l.changed) > 0 || w.quiet.Rev == 0 || !slices.Equal(l.tree.Deleted, w.quiet.Deleted)
-	changed := urgent || differs && !l.at.Before(w.logsAt)
-	if !changed && w.quiet == w.stored || l.at.Before(w.notBefore) {
+	changed := urgent || (differs && !l.at.Before(w.logsAt))
+	if (!changed && w.quiet == w.stored) || l.at.Before(w.notBefore) {
 		return idle, nil
 	}
 	c := w.change(l)
 	due := w.stored.Rev == 0 || w.budget.due(c, w.CopyWithin(w.run))
 	switch {
-	case !due && (!changed || !urgent && !slices.ContainsFunc(l.changed, func(f file) bool { return f.Media })):
+	case !due && (!changed || (!urgent && !slices.ContainsFunc(l.changed, func(f file) bool { return f.Media }))):
 		w.budget.postpone(c) // streams alone make no new state
 		return idle, nil
 	case len(w.readers) == cap(w.readers) || !w.running():
@@ -191,10 +191,10 @@ func (w *watcher) isQuiet(l *look) bool {
 	checkpoint := func(e store.Entry) bool { return w.traits(e.Path).Checkpoint }
 	switch {
 	case slices.ContainsFunc(l.saves, file.heavy):
-	case waited < time.Minute && (w.madeRoom(l) != "" || reshaping && slices.ContainsFunc(l.removed, checkpoint)):
+	case waited < time.Minute && (w.madeRoom(l) != "" || (reshaping && slices.ContainsFunc(l.removed, checkpoint))):
 		return false // the next checkpoint may follow
 	case len(l.saves) == 0:
-		return overdue || !reshaping && w.madeDir(l) == ""
+		return overdue || (!reshaping && w.madeDir(l) == "")
 	}
 	writing := false
 	if i := slices.IndexFunc(l.saves, file.heavy); i >= 0 {
@@ -211,8 +211,8 @@ func (w *watcher) isQuiet(l *look) bool {
 	}
 	for _, f := range l.saves {
 		_, overwritten := w.quiet.Entry(f.Path)
-		vital := overwritten && f.heavy() || f.Checkpoint && waited < newFilesWait
-		mayWait := vital || !overdue && waited < newFilesWait
+		vital := (overwritten && f.heavy()) || (f.Checkpoint && waited < newFilesWait)
+		mayWait := vital || (!overdue && waited < newFilesWait)
 		if mayWait && (f.open() || w.damage(l, f, true) != "") {
 			return false
 		}

@@ -202,7 +202,7 @@ func (c *Catalog) Put(s *snapshot.Snapshot) error {
 	for i, e := range s.Entries {
 		dropped := !c.Store.Has(e.Content, pins)
 		s.Entries[i].Dropped = dropped
-		packed, whole = packed || !dropped && e.Content.Size > 0, whole && !dropped
+		packed, whole = packed || (!dropped && e.Content.Size > 0), whole && !dropped
 	}
 	if slot != slotFinal && !plan.Usable(s, c.Classifier, func(e store.Entry) bool { return !e.Dropped }) {
 		slot += partial

@@ -26,7 +26,7 @@ func (l *Locks) vouching(experiment uint64) bool {
 func (l *Locks) try(experiment uint64, delta int) (unlock func(), ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if n := l.holders[experiment]; n < 0 || n > 0 && delta < 0 {
+	if n := l.holders[experiment]; n < 0 || (n > 0 && delta < 0) {
 		return nil, false
 	}
 	if l.holders == nil {

@@ -75,7 +75,7 @@ func (ts *Trees) Save(ctx context.Context, tree iter.Seq2[TreeFile, error]) (sto
 		if err != nil {
 			return store.Digest{}, fmt.Errorf("save a tree of files: %w", err)
 		}
-		if !store.ValidPath(f.Path) || f.Link != "" && !linkStays(f) {
+		if !store.ValidPath(f.Path) || (f.Link != "" && !linkStays(f)) {
 			return store.Digest{}, fmt.Errorf("save a tree of files: %.200q: %w: the path escapes the tree", f.Path, fs.ErrInvalid)
 		}
 		if len(entries) >= store.MaxEntries {

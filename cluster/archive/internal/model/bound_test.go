@@ -14,7 +14,7 @@ func (a *attempt) applyBound() {
 			a.quiet = max(a.quiet, i)
 		}
 	}
-	if a.largeSaves(0, last) <= 1 || a.quiet >= 0 && a.largeSaves(a.quiet, last) == 0 {
+	if a.largeSaves(0, last) <= 1 || (a.quiet >= 0 && a.largeSaves(a.quiet, last) == 0) {
 		a.quiet = last
 	}
 }

@@ -113,11 +113,11 @@ func (l *lab) excuse(m *machine, wholeDisk bool) {
 			l.logf("%v has %d copies", a, copies)
 			l.strained = l.strained || copies < 2 // its quiet snapshot may be only on m
 			a.manifestExcused = a.manifestExcused || copies < 2
-			a.replicated = a.replicated || copies >= 2 && l.home(a) != nil
+			a.replicated = a.replicated || (copies >= 2 && l.home(a) != nil)
 		}
 		for name, f := range a.last().regular() {
 			hasSpare := copies-l.damaged(f) >= 2 && a.replicated
-			affected := losesDirectory || !a.hasOriginal(name) && (a.disk == m.disk || m.disk.holds(f))
+			affected := losesDirectory || (!a.hasOriginal(name) && (a.disk == m.disk || m.disk.holds(f)))
 			if affected && !hasSpare {
 				a.excused[name] = true
 			}
@@ -230,6 +230,6 @@ func (l *lab) repairable(a *attempt) bool {
 	for name := range a.last().regular() {
 		whole = whole && a.hasOriginal(name)
 	}
-	places := filter(l.machines, func(m *machine) bool { return m.roomy() || whole && m.disk == a.disk })
+	places := filter(l.machines, func(m *machine) bool { return m.roomy() || (whole && m.disk == a.disk) })
 	return len(a.excused) == 0 && len(places) >= 2
 }

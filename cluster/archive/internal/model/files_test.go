@@ -82,7 +82,7 @@ func listed(files []runs.File, name string, f *file) bool {
 // finalKnown reports whether a reachable machine knows the final directory. Otherwise an earlier
 // state is the best that the cluster can offer.
 func (l *lab) finalKnown(a *attempt) bool {
-	if l.home(a) != nil || l.allUp() && len(a.excused) == 0 {
+	if l.home(a) != nil || (l.allUp() && len(a.excused) == 0) {
 		return true
 	}
 	page, _ := l.list(l.reader(), a)
@@ -91,7 +91,7 @@ func (l *lab) finalKnown(a *attempt) bool {
 
 // due reports whether the final version of a file must be readable now.
 func (l *lab) due(a *attempt, name string) bool {
-	return l.allUp() && !a.excused[name] || l.home(a) != nil && a.hasOriginal(name)
+	return (l.allUp() && !a.excused[name]) || (l.home(a) != nil && a.hasOriginal(name))
 }
 
 // checkFiles checks that each file of an ended run is readable, or else is reported as missing.
@@ -132,7 +132,7 @@ func (l *lab) checkFiles(a *attempt) {
 	page, err := l.list(from, a)
 	isMember := slices.ContainsFunc(l.machines, func(m *machine) bool { return m.id == a.run.Node })
 	switch {
-	case !l.allUp() && (errors.Is(err, runs.ErrLost) || page.Lost && len(page.Missing) > 0):
+	case !l.allUp() && (errors.Is(err, runs.ErrLost) || (page.Lost && len(page.Missing) > 0)):
 		l.violate("5: a loss is reported during an outage", "%v", a)
 	case err != nil && known:
 		l.violate("1: a run cannot be listed", "%v on %s: %v", a, from.id, err)
@@ -177,7 +177,7 @@ func (l *lab) checkCopies(list []*attempt) {
 		copies := counted[a]
 		a.replicated = a.replicated || copies >= 2
 		for name, f := range a.results().regular() {
-			if copies == 0 || copies == 1 && l.home(a) != nil && a.hasOriginal(name) {
+			if copies == 0 || (copies == 1 && l.home(a) != nil && a.hasOriginal(name)) {
 				continue
 			}
 			scan()

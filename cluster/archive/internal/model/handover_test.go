@@ -91,7 +91,7 @@ func (l *lab) checkSecondCopies(m *machine, done bool) {
 	l.scan()
 	for _, a := range filter(l.attempts, (*attempt).retained) {
 		for name, f := range a.results().regular() {
-			has := m.disk.retains(a, name) || a.disk == m.disk && a.hasOriginal(name)
+			has := m.disk.retains(a, name) || (a.disk == m.disk && a.hasOriginal(name))
 			due := has && !a.excused[name] && !a.experiment.running()
 			if due && (!done || l.holders(f) < 3) {
 				l.violate("2: a handover leaves one copy although there is room", "%v %s (done: %t)", a, name, done)

@@ -61,7 +61,7 @@ func (l *lab) judgeState(a *attempt, got tree, r report, due bool) string {
 	}
 	at, final := a.stateOf(got), len(a.states)-1
 	isAtHome := l.home(a) != nil && !a.degraded
-	hasQuiet := a.quiet >= 0 && (isAtHome || due && !l.strained)
+	hasQuiet := a.quiet >= 0 && (isAtHome || (due && !l.strained))
 	mustBeFinal := due && !a.last().torn && !a.ambiguous
 	switch {
 	case mustBeFinal && at != final:

@@ -145,7 +145,7 @@ func (p *planner) place(it *item) (targets []*Machine) {
 		if p.self.Leaving && m.Leaving {
 			continue
 		}
-		if hold := m.Holds[it.Content]; !hold.Counts() || it.left != nil && hold.OnlyLive() {
+		if hold := m.Holds[it.Content]; !hold.Counts() || (it.left != nil && hold.OnlyLive()) {
 			if onlySource := hold.Counts() && holders == 1; onlySource || !p.reserve(m, it, p.tierOfCopy(it, len(targets))) {
 				continue
 			}
@@ -253,7 +253,7 @@ func (p *planner) orderSends(current []*snapshot.Snapshot) {
 			if m != p.Owner(s.Run) && !m.Leaving {
 				others++
 			}
-			involved := others <= keepers && !m.Leaving || len(m.Knows) > 0
+			involved := (others <= keepers && !m.Leaving) || len(m.Knows) > 0
 			if involved && m != p.self && !slices.Contains(m.Knows, s.ID()) && accepts(m, s) && p.maySend(s) {
 				r := route{m, s, false}
 				p.sends[r] = slices.Clip(p.sends[r])
@@ -278,7 +278,7 @@ func (p *planner) drop(it *item, targets []*Machine) Drop {
 	removable := hold & (Packed | Spare)
 	// The store protects content from the job that has it or will inherit it.
 	protectsLive := it.live && (!sacrifice || it.tier == Essential)
-	if protectsLive || it.needed && !evicting {
+	if protectsLive || (it.needed && !evicting) {
 		removable &^= Packed
 	}
 	others := p.verifiers(it, p.Machines)
@@ -343,5 +343,5 @@ func (p *planner) retire(current []*snapshot.Snapshot, items []*item) {
 // replaced reports whether the run of a snapshot has a final one, or is copied to other machines.
 func (p *planner) replaced(id snapshot.ID) bool {
 	owner := p.Owner(id.Run)
-	return snapshot.Best(p.Snapshots, id.Run, snapshot.Final).Rev > 0 || owner != nil && !owner.Old && id.Label != snapshot.Loose
+	return snapshot.Best(p.Snapshots, id.Run, snapshot.Final).Rev > 0 || (owner != nil && !owner.Old && id.Label != snapshot.Loose)
 }

@@ -60,7 +60,7 @@ func Grade(s *snapshot.Snapshot, classifier runs.Classifier) []Tier {
 	var large []int
 	for i, e := range s.Entries {
 		kept := strings.HasPrefix(e.Path, snapshot.KeptPrefix)
-		if e.Content.Size < LargeFile || runs.Bookkeeping(e.Path) && !kept {
+		if e.Content.Size < LargeFile || (runs.Bookkeeping(e.Path) && !kept) {
 			continue
 		}
 		switch t := classifier.Traits(e.Path); {

@@ -115,12 +115,12 @@ func (lr *Local) listCopy(ctx context.Context, run runs.Ref) (peer.Response, err
 		all[name] = cmp.Or(all[name], runs.File{Path: name, Final: k.best.Ended})
 	}
 	err = lr.Catalog.EachTail(run, func(t *catalog.Tail) error {
-		if f := (runs.File{Path: t.Path, Size: t.Size(), Modified: t.Modified}); !here[f.Path] && !k.best.Checked() || preferTail(f, all[f.Path]) {
+		if f := (runs.File{Path: t.Path, Size: t.Size(), Modified: t.Modified}); (!here[f.Path] && !k.best.Checked()) || preferTail(f, all[f.Path]) {
 			all[f.Path], here[f.Path] = f, true
 		}
 		return nil
 	})
-	if err != nil || len(all) == 0 && k.best.Rev == 0 {
+	if err != nil || (len(all) == 0 && k.best.Rev == 0) {
 		return peer.Response{}, fmt.Errorf("list the files of attempt %s: %w", run.Token, cmp.Or(err, fs.ErrNotExist))
 	}
 	l.Links = k.best.Links(all)

@@ -51,9 +51,9 @@ func (rd *Reader) merge(ctx context.Context, q peer.Request) (Merged, error) {
 			responded[node] = true
 		}
 		switch {
-		case err != nil || reply.Page == nil && reply.Listing == nil:
+		case err != nil || (reply.Page == nil && reply.Listing == nil):
 			return false, err
-		case reply.Page != nil || node == q.Run.Node && !reply.Partly:
+		case reply.Page != nil || (node == q.Run.Node && !reply.Partly):
 			best = reply
 			return true, nil
 		}
@@ -131,7 +131,7 @@ func (m Merged) page(after string, limit int) (runs.Page, error) {
 	}
 	maps.DeleteFunc(add, func(name string, _ func()) bool {
 		record := strings.HasPrefix(name, runs.Records+"/") && name != runs.Output && !strings.HasPrefix(name, snapshot.PreviousPrefix)
-		return record || last != "" && inPageOrder(name, last) <= 0
+		return record || (last != "" && inPageOrder(name, last) <= 0)
 	})
 	paths := slices.SortedFunc(maps.Keys(add), inPageOrder)
 	if len(paths) > limit {

@@ -111,7 +111,7 @@ func (lr *Local) openHere(ctx context.Context, run runs.Ref, path string) (*runs
 		return lr.openCopy(ctx, run, path)
 	}
 	f, err := lr.openOriginal(ctx, run, path)
-	if errors.Is(err, store.ErrDamaged) || errors.Is(err, fs.ErrNotExist) && lr.Topo.Over(run) {
+	if errors.Is(err, store.ErrDamaged) || (errors.Is(err, fs.ErrNotExist) && lr.Topo.Over(run)) {
 		return lr.openCopy(ctx, run, path)
 	}
 	return f, err
@@ -160,7 +160,7 @@ func (lr *Local) grown(ctx context.Context, run runs.Ref, path string, from int6
 		if f != nil {
 			gap := rundir.GapOf(f.Version)
 			info, err := f.Content.(rundir.Section).File.Stat()
-			if err != nil || info.Size()-gap.To+gap.Resume > from || gap.To > 0 && f.Size < from {
+			if err != nil || info.Size()-gap.To+gap.Resume > from || (gap.To > 0 && f.Size < from) {
 				return err
 			}
 		}
@@ -193,7 +193,7 @@ func (lr *Local) Read(ctx context.Context, q peer.Request) (Piece, error) {
 	if now, _, _ := strings.Cut(f.Version, "."); known && began != now {
 		return Piece{}, fmt.Errorf("read %s: %w", q.Path, runs.ErrChanged)
 	}
-	f.Final = f.Final || over && !isCopy(f.Version)
+	f.Final = f.Final || (over && !isCopy(f.Version))
 	return pieceOf(f, q.From, q.Most)
 }
 

@@ -91,7 +91,7 @@ func (rd *Reader) explain(ctx context.Context, run runs.Ref, path string, cause 
 	switch {
 	case errors.Is(err, runs.ErrLost):
 		return err
-	case err != nil || !all.Everyone && !rd.isDefinitive(run, all) || slices.ContainsFunc(all.Listing.Files, named):
+	case err != nil || (!all.Everyone && !rd.isDefinitive(run, all)) || slices.ContainsFunc(all.Listing.Files, named):
 		return cause
 	case slices.ContainsFunc(all.Listing.Absent, named), path == runs.Output:
 		return runs.ErrLost

@@ -83,7 +83,7 @@ func (s *Service) Staying(ctx context.Context) map[string]bool {
 	for _, node := range slices.DeleteFunc(awake, func(node string) bool { return node == s.Topo.Self }) {
 		asking.Go(func() {
 			reply, err := s.Topo.Pool.Ask(ctx, node, peer.Request{Ask: peer.AskVersions})
-			if older := errors.Is(err, fs.ErrInvalid); older || err == nil && !reply.Leaving {
+			if older := errors.Is(err, fs.ErrInvalid); older || (err == nil && !reply.Leaving) {
 				mu.Lock()
 				defer mu.Unlock()
 				staying[node] = true

@@ -113,7 +113,7 @@ func (q *Queue) handle(ctx context.Context, rc *Reconciler, e entry) (p plan.Pla
 		rc.Logger.Info("an experiment is not fully replicated yet", "experiment", e.scope.Experiment, "error", err)
 	}
 	live := e.scope.Run != runs.Ref{}
-	done = err == nil && (!p.Pending || live && len(p.Sends) > 0)
+	done = err == nil && (!p.Pending || (live && len(p.Sends) > 0))
 	e.delay = max(firstRetry, 2*e.delay)
 	if !done && e.delay < lastRetry {
 		// The jitter separates machines that have refused each other their locks.

@@ -149,8 +149,8 @@ func (rc *Reconciler) decide(ctx context.Context, t task) (in plan.Input, p plan
 			in.Runs[s.Run] = rc.Catalog.Status(s.Run)
 		}
 		p = plan.Decide(in)
-		if len(nodes) == len(awake) || !p.Missing && p.Short == (plan.Room{}) {
-			p.Pending = p.Pending || len(in.Machines) < len(nodes) && p.Short != plan.Room{}
+		if len(nodes) == len(awake) || (!p.Missing && p.Short == (plan.Room{})) {
+			p.Pending = p.Pending || (len(in.Machines) < len(nodes) && p.Short != plan.Room{})
 			break
 		}
 	}
@@ -184,7 +184,7 @@ func (rc *Reconciler) learn(ctx context.Context, in plan.Input, p plan.Plan) (le
 	for run := range in.Runs {
 		before := rc.Catalog.Summary(run)
 		for _, s := range snapshot.Select(in.Snapshots, run, snapshot.Final, snapshot.Quiet, snapshot.Published) {
-			wanted := s.Ended || rc.Topo.Over(run) && slices.Contains(p.Current, s.ID())
+			wanted := s.Ended || (rc.Topo.Over(run) && slices.Contains(p.Current, s.ID()))
 			if wanted && !slices.Contains(in.Machine(in.Self).Knows, s.ID()) {
 				err = errors.Join(err, rc.Catalog.Put(s))
 			}
@@ -217,7 +217,7 @@ func (rc *Reconciler) adopt(ctx context.Context, run runs.Ref, known []*snapshot
 	}
 	tails = slices.DeleteFunc(tails, func(tail store.Entry) bool {
 		e, listed := s.Entry(tail.Path)
-		return e.Content.Size > tail.Content.Size || s.Ended && listed && e.Content.Size == tail.Content.Size
+		return e.Content.Size > tail.Content.Size || (s.Ended && listed && e.Content.Size == tail.Content.Size)
 	})
 	if s.Ended && len(tails) == 0 {
 		return nil

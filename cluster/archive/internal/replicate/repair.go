@@ -144,7 +144,7 @@ func (s *Service) fingerprint(r round, i int, short plan.Room) store.Digest {
 			text = fmt.Append(text, node, reply.Versions[i])
 		}
 		for tier, size := range short {
-			if size > 0 && (!ok || !reply.Leaving && reply.Room[tier] >= size) {
+			if size > 0 && (!ok || (!reply.Leaving && reply.Room[tier] >= size)) {
 				text = fmt.Append(text, node, tier)
 			}
 		}

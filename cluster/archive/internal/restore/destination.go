@@ -20,7 +20,7 @@ func (d destination) reset() error {
 
 // WriteAt implements io.WriterAt. The file gets its final size from Truncate.
 func (d destination) WriteAt(p []byte, at int64) (int, error) {
-	if len(p) == 0 || p[0] == 0 && bytes.Equal(p[1:], p[:len(p)-1]) {
+	if len(p) == 0 || (p[0] == 0 && bytes.Equal(p[1:], p[:len(p)-1])) {
 		return len(p), nil
 	}
 	n, err := d.File.WriteAt(p, at)

@@ -109,7 +109,9 @@ func (rs *Restorer) Restore(ctx context.Context, run runs.Ref, into string, skip
 		return Result{}, peer.ErrDeleted
 	}
 	c := &choice{Restorer: rs, run: run, into: into}
-	c.skip = func(name string) bool { return strings.HasPrefix(name, runs.Records+"/") || skip != nil && skip(name) }
+	c.skip = func(name string) bool {
+		return strings.HasPrefix(name, runs.Records+"/") || (skip != nil && skip(name))
+	}
 	res, err := c.restore(ctx)
 	if err != nil {
 		return res, fmt.Errorf("restore the files of attempt %s: %w", run.Token, err)
@@ -270,7 +272,7 @@ func (c *choice) write(ctx context.Context, s *snapshot.Snapshot, partial bool) 
 		res.HeldBack = c.heldBack(s)
 	}
 	wasJudgedWhole := s.Verdict != nil && !s.Verdict.NoPoint
-	whole := s.Label() == snapshot.Quiet || wasJudgedWhole || s.Ended && len(res.HeldBack) == 0
+	whole := s.Label() == snapshot.Quiet || wasJudgedWhole || (s.Ended && len(res.HeldBack) == 0)
 	if s.Verdict != nil && len(res.HeldBack) > 0 { // an older binary did not record why
 		res.Evidence = runs.Evidence{Cause: runs.CauseBurst, Path: res.HeldBack[0]}
 	}

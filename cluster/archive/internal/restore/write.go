@@ -158,8 +158,8 @@ func (w *writer) fill(ctx context.Context, f *file, to destination) error {
 	}
 	return w.byPath(ctx, f.names, func(from *runs.Reader) error {
 		byTime := f.Content.Digest.IsZero() && f.sha256 == "" && !f.unchecked
-		sizeDiffers := from.Size < f.Content.Size || from.Size > f.Content.Size && !f.unchecked
-		if sizeDiffers || byTime && !from.Modified.Equal(f.Modified) {
+		sizeDiffers := from.Size < f.Content.Size || (from.Size > f.Content.Size && !f.unchecked)
+		if sizeDiffers || (byTime && !from.Modified.Equal(f.Modified)) {
 			return errDiffers
 		}
 		return w.copyWhole(ctx, f, from.Content, to)

@@ -87,7 +87,7 @@ func (es *environments) notice(dir, entry string) {
 		return
 	}
 	has := func(name string) bool { _, err := es.dir.Stat(path.Join(dir, name)); return err == nil }
-	if !has("bin") && !has("lib") || slices.Contains(es.roots(), dir) || slices.Contains(es.whole, dir) {
+	if (!has("bin") && !has("lib")) || slices.Contains(es.roots(), dir) || slices.Contains(es.whole, dir) {
 		return
 	}
 	e := &environment{root: dir, base: has("condabin"), installed: map[uint64]bool{}}
@@ -187,7 +187,7 @@ func (es *environments) isProgress(e *environment, f File) bool {
 	if !inside || f.Stamp.size == 0 || path.Base(path.Dir(rest)) == "site-packages" { // such as easy-install.pth
 		return false
 	}
-	return !e.inLayout(f.Path) && !e.base && rest[0] != '.' || es.files.Classifier.Traits(rest).Checkpoint
+	return (!e.inLayout(f.Path) && !e.base && rest[0] != '.') || es.files.Classifier.Traits(rest).Checkpoint
 }
 
 // packageRecords caches the installers' records, because running jobs are listed again and again.

@@ -153,7 +153,7 @@ func compareParts(a, b string) int {
 	for i := range min(len(a), len(b)) {
 		switch {
 		case a[i] == b[i]:
-		case a[i] == '/' || b[i] != '/' && a[i] < b[i]:
+		case a[i] == '/' || (b[i] != '/' && a[i] < b[i]):
 			return -1
 		default:
 			return 1

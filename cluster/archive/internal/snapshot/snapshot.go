@@ -207,7 +207,7 @@ func Merge(older, newer *Snapshot) *Snapshot {
 	for _, was := range older.Entries {
 		now, listed := newer.Entry(was.Path)
 		isDamaged := listed && now.Content != was.Content && !now.Modified.After(was.Modified)
-		if !listed && !newer.obstructs(was.Path) || isDamaged {
+		if (!listed && !newer.obstructs(was.Path)) || isDamaged {
 			retained = append(retained, was)
 		}
 	}

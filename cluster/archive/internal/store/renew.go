@@ -18,7 +18,7 @@ func (s *Store) Gone() bool {
 	}
 	opened, err1 := s.index.file.Stat()
 	now, err2 := os.Stat(s.index.path)
-	return err1 == nil && (errors.Is(err2, os.ErrNotExist) || err2 == nil && !os.SameFile(opened, now))
+	return err1 == nil && (errors.Is(err2, os.ErrNotExist) || (err2 == nil && !os.SameFile(opened, now)))
 }
 
 // Renew recreates the directory after it was removed, and recovers the packs that still exist. All

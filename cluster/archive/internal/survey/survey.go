@@ -221,7 +221,7 @@ func (sv *Surveyor) Copies(ctx context.Context, run runs.Ref) (int, error) {
 	}
 	s, owner := snapshot.Best(v.Snapshots, run, snapshot.Final, snapshot.Quiet, snapshot.Loose), v.Owner(run)
 	awaitsFinal := owner != nil && !s.Ended && sv.Topo.Over(run)
-	if s.Rev == 0 && v.Machine(run.Node) != nil || awaitsFinal {
+	if (s.Rev == 0 && v.Machine(run.Node) != nil) || awaitsFinal {
 		return 1, nil // its files are not listed yet
 	}
 	// A copy of a job that ended during a save includes the snapshot to resume from.
@@ -235,7 +235,7 @@ func (sv *Surveyor) Copies(ctx context.Context, run runs.Ref) (int, error) {
 			}
 		}
 		hasFinal := knows[snapshot.Final] && (!resumes || knows[snapshot.Quiet] || m.Old)
-		if m == owner || !s.Ended && len(knows) > 0 || hasFinal {
+		if m == owner || (!s.Ended && len(knows) > 0) || hasFinal {
 			copies++
 		}
 	}

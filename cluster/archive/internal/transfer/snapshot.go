@@ -81,7 +81,7 @@ func (s *Sender) commitOld(snap *snapshot.Snapshot, to *plan.Machine) error {
 		theirs, err = &snapshot.Snapshot{Run: snap.Run}, nil
 	}
 	published := snap.Label() == snapshot.Published
-	if err != nil || theirs.Ended || published && !whole {
+	if err != nil || theirs.Ended || (published && !whole) {
 		return err
 	}
 	theirs.Entries = slices.DeleteFunc(theirs.Entries, func(e store.Entry) bool { return strings.HasPrefix(e.Path, runs.Records+"/") == published })

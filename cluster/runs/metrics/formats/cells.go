@@ -77,7 +77,7 @@ func (g *gap) meet(row int) {
 		g.first = row
 		g.holes = row > 1
 	}
-	g.holes = g.holes || row > g.last+1 && g.last > 0
+	g.holes = g.holes || (row > g.last+1 && g.last > 0)
 	g.last = row
 }
 

@@ -40,17 +40,17 @@ func (r *jsonReader) read(line []byte, sink Sink) {
 		return
 	}
 	var object map[string]any
-	mayBeRecord := trimmed[0] == '{' && (!r.open || line[0] == '{' && r.document[0] == '{')
+	mayBeRecord := trimmed[0] == '{' && (!r.open || (line[0] == '{' && r.document[0] == '{'))
 	if mayBeRecord && parse(trimmed, &object) {
 		r.document, r.open = nil, false // a damaged line before it was no document
 		r.whole(object, sink)
 		return
 	}
-	if r.open || r.norm.Rows == 0 && (trimmed[0] == '{' || trimmed[0] == '[') {
+	if r.open || (r.norm.Rows == 0 && (trimmed[0] == '{' || trimmed[0] == '[')) {
 		r.more(trimmed, sink)
 		return
 	}
-	if trimmed[0] == '{' || r.norm.Rows > 0 && !parse(trimmed, new(any)) {
+	if trimmed[0] == '{' || (r.norm.Rows > 0 && !parse(trimmed, new(any))) {
 		r.notes.add(r.text.n, message.New("metrics.not_json", "file", r.notes.file, "line", r.text.n))
 	}
 }

@@ -148,7 +148,7 @@ func Legible(text []byte) []byte {
 		return text
 	}
 	if out, err := korean.EUCKR.NewDecoder().Bytes(text); err == nil && !bytes.ContainsFunc(out, func(r rune) bool {
-		return r == utf8.RuneError || r > unicode.MaxLatin1 && !unicode.Is(unicode.Hangul, r)
+		return r == utf8.RuneError || (r > unicode.MaxLatin1 && !unicode.Is(unicode.Hangul, r))
 	}) {
 		return out
 	}

@@ -141,7 +141,7 @@ func (n *Normalizer) text(l *Label, cell []byte, comma bool) bool {
 		if v > 0 {
 			n.wall = v
 		}
-		l.wall = v > 0 || n.Rows > 0 && n.at.Wall > 0 // trying each layout for each row is slow
+		l.wall = v > 0 || (n.Rows > 0 && n.at.Wall > 0) // trying each layout for each row is slow
 		return v > 0
 	case l.splits || l.rank > 0: // a last row may have "test" in place of its epoch
 		split := splitOfCell(string(cell))
@@ -202,7 +202,7 @@ func (n *Normalizer) place(by *Datum, s *stream) Point {
 		if d.epoch && !d.blank && !d.null {
 			p.Epoch = d.Value
 		}
-		skipped = skipped || d.blank && d.rank > 0 && d.rank < by.rank
+		skipped = skipped || (d.blank && d.rank > 0 && d.rank < by.rank)
 	}
 	p.Step = by.Value
 	switch {
@@ -243,7 +243,7 @@ func (n *Normalizer) Emit(sink Sink) {
 	p := n.place(by, s)
 	for i := range n.Data {
 		d := &n.Data[i]
-		if d == by || d.hidden || d.epoch && n.Printed {
+		if d == by || d.hidden || (d.epoch && n.Printed) {
 			continue
 		}
 		if d.stream != s {
@@ -272,7 +272,7 @@ func (n *Normalizer) Emit(sink Sink) {
 			continue
 		}
 		t.meet(s.rows)
-		t.sparse, t.nulled = t.sparse || t.nulled && !d.null, d.null
+		t.sparse, t.nulled = t.sparse || (t.nulled && !d.null), d.null
 		p.Value = d.Value
 		sink(t.key, p)
 	}
@@ -284,7 +284,7 @@ func (n *Normalizer) Emit(sink Sink) {
 func (n *Normalizer) Key(split, name string) string {
 	own := SplitIn(name)
 	namesOtherSplit := split != "" && own != "" && !strings.HasPrefix(split, own[:3])
-	if namesOtherSplit && (!n.Printed || own == "eval" && strings.HasPrefix(split, "test")) {
+	if namesOtherSplit && (!n.Printed || (own == "eval" && strings.HasPrefix(split, "test"))) {
 		return split + "/" + name
 	}
 	return Qualified(split, "/", name)
@@ -310,7 +310,7 @@ func (c *StepCount) Train(step, epoch float64) float64 {
 		c.offset, c.first = c.offsets[epoch], step
 	case epoch > c.epoch:
 		areWholeEpochs := epoch == math.Trunc(epoch) && c.epoch == math.Trunc(c.epoch)
-		stepsRestart := step < c.last || step == c.first && step > 0
+		stepsRestart := step < c.last || (step == c.first && step > 0)
 		if areWholeEpochs && stepsRestart {
 			c.offset += c.last
 			if step == 0 {
@@ -331,7 +331,7 @@ func (c *StepCount) Train(step, epoch float64) float64 {
 // batches, so the record belongs at the latest training step. If sized is set, the step may be the
 // size of the validation set, as in OpenMMLab's logs, and so may also be too high.
 func (c *StepCount) evaluate(step, epoch float64, sized bool) float64 {
-	countsBatches := step < c.last || sized && step > c.last+c.interval
+	countsBatches := step < c.last || (sized && step > c.last+c.interval)
 	if epoch == c.epoch && c.offsets != nil && countsBatches {
 		step = c.last
 	}
@@ -392,7 +392,7 @@ func splitOfCell(cell string) string {
 
 // Qualified prefixes a split to a name that does not have one already.
 func Qualified(split, separator, name string) string {
-	if split == "" || SplitWord(split) != "" && SplitIn(name) != "" {
+	if split == "" || (SplitWord(split) != "" && SplitIn(name) != "") {
 		return name
 	}
 	return split + separator + name

@@ -221,7 +221,7 @@ func (r *tableReader) headerOf(line []byte, comment bool) (header *heldLine, sep
 				some++
 			}
 		}
-		if some == 0 || len(cells) < 2 || sep == ' ' && some < len(cells) {
+		if some == 0 || len(cells) < 2 || (sep == ' ' && some < len(cells)) {
 			continue
 		}
 		var best *heldLine

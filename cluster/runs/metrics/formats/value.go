@@ -19,7 +19,7 @@ func ParseValue(cell []byte, comma bool) (float64, bool) {
 	if len(text) == 0 {
 		return 0, false
 	}
-	if c := text[0]; c >= '0' && c <= '9' || c == '-' || c == '.' { // the common case
+	if c := text[0]; (c >= '0' && c <= '9') || c == '-' || c == '.' { // the common case
 		if v, ok := plainNumber(text); ok {
 			return v, true
 		}

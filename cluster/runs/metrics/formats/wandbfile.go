@@ -106,7 +106,7 @@ func (w *wandbRecords) chunk(kind byte, body []byte, each func(record []byte)) {
 		each(body)
 	case kind == chunkFirst:
 		w.record, w.joining = append(w.record[:0], body...), true
-	case !w.joining || kind != chunkMiddle && kind != chunkLast:
+	case !w.joining || (kind != chunkMiddle && kind != chunkLast):
 	case len(w.record)+len(body) > maxWandbRecord:
 		w.joining, w.damaged = false, true
 	default:

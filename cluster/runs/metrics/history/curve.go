@@ -130,7 +130,7 @@ func (p *Pair) startup() int64 {
 	}
 	first, second := p.After.At(0), p.After.At(1)
 	jumps := first.Step <= p.Before.At(0).Step && second.Step-first.Step > 1.5*(p.Before.At(1).Step-p.Before.At(0).Step)
-	if first.Step > second.Step || jumps && second.Step > p.Before.At(1).Step {
+	if first.Step > second.Step || (jumps && second.Step > p.Before.At(1).Step) {
 		return 1
 	}
 	return 0

@@ -141,14 +141,14 @@ func newJoints(log []*Pair, start Start) []*joint {
 				j.Keep--
 			}
 			// Steps may count from the start of each epoch.
-			j.restarts = p.epochsContinue(j.next) && j.Keep < j.beforeEpoch() || j.continuesShifted(start)
+			j.restarts = (p.epochsContinue(j.next) && j.Keep < j.beforeEpoch()) || j.continuesShifted(start)
 		}
 	}
 	return list
 }
 
 func same(a, b Point) bool {
-	return a.Step == b.Step && (a.Value == b.Value || math.IsNaN(a.Value) && math.IsNaN(b.Value))
+	return a.Step == b.Step && (a.Value == b.Value || (math.IsNaN(a.Value) && math.IsNaN(b.Value)))
 }
 
 // keepsUnsavedBatch reports whether the last kept point was trained after the save, and only has a
@@ -283,7 +283,7 @@ func (j *joint) follows(lead *joint, goesOn bool) bool {
 		return false
 	}
 	behind := lead.Before.last().Step - j.Before.last().Step
-	return j.RowsBefore != "" || behind <= j.Before.gap() && -behind <= max(1, lead.Before.gap())
+	return j.RowsBefore != "" || (behind <= j.Before.gap() && -behind <= max(1, lead.Before.gap()))
 }
 
 // countOn joins series whose counter the attempt has started again. The first one is their lead.

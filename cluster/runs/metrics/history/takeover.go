@@ -153,7 +153,7 @@ func (p *Pair) replays(same bool) bool {
 	last := min(p.Before.Len, p.After.Len) - 1
 	took := p.Before.At(last).Wall - p.Before.At(0).Wall
 	isFast := skipSpeedup*(p.After.At(last).Wall-p.After.At(0).Wall) < took
-	return isFast && (same || took > skipSpeedup && last >= 2)
+	return isFast && (same || (took > skipSpeedup && last >= 2))
 }
 
 // compared is the number of values by which the level of a curve is judged.

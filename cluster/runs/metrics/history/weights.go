@@ -63,10 +63,10 @@ func WindowOf(score Curve, i int64, loss Curve, rests []Rest, began, ended float
 	// Output that passes through a pipe or a terminal may get its time only after the next step.
 	rest, found := restAt(rests, at)
 	isSparse := min(at-previous, next-at) > 2*resolution
-	if found || isSparse && rest.Until >= at-resolution {
+	if found || (isSparse && rest.Until >= at-resolution) {
 		w := Window{From: rest.Since, To: cmp.Or(rest.Until, ended), Observed: true}
 		differs := func(j int64) bool { return j < 0 || j >= score.Len || score.At(j).Value != score.At(i).Value }
-		if !(w.Contains(previous) && differs(i-1) || w.Contains(next) && differs(i+1)) {
+		if !((w.Contains(previous) && differs(i-1)) || (w.Contains(next) && differs(i+1))) {
 			return w
 		}
 	}

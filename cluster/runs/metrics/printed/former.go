@@ -55,7 +55,7 @@ func (f *formerReaders) note(l *printedLine, v printedValue, key string, own boo
 		name = "summary/" + name
 	}
 	add(name, formats.Release636ba69a)
-	if signed || own && (stepped().Match(l.text) || lead().Match(l.text)) { // it read no other lines
+	if signed || (own && (stepped().Match(l.text) || lead().Match(l.text))) { // it read no other lines
 		add(nameIn(scanE41a3922(l.text)), formats.ReleaseE41a3922)
 	}
 }

@@ -93,7 +93,7 @@ func (p *position) follow(text []byte, l *printedLine, section string) (at float
 	s, is := readSign(text)
 	is = is && s.epoch >= 0 && !s.planned
 	if is {
-		heading := epochHeading().Match(text) || p.placed && bytes.HasPrefix(bytes.TrimSpace(text), []byte(`"epoch":`))
+		heading := epochHeading().Match(text) || (p.placed && bytes.HasPrefix(bytes.TrimSpace(text), []byte(`"epoch":`)))
 		if !heading && len(l.values) == 0 {
 			return p.end, false
 		}

@@ -168,7 +168,7 @@ func (r *printedReader) line(text []byte, sink formats.Sink) {
 	if own {
 		r.ownLine = append(r.ownLine[:0], text[:min(len(text), maxSign)]...)
 	}
-	if own || !r.placed && l.has(r.endsSection) {
+	if own || (!r.placed && l.has(r.endsSection)) {
 		r.section = ""
 	}
 	if !r.isUnderWay() {
@@ -299,7 +299,7 @@ func (r *printedReader) results(l *printedLine) []printedValue {
 		return slices.DeleteFunc(l.values, func(v printedValue) bool { return !v.result })
 	}
 	if l.has(func(v printedValue) bool {
-		return evaluates(v) || v.decimal && (v.result || l.isHeldOut(v))
+		return evaluates(v) || (v.decimal && (v.result || l.isHeldOut(v)))
 	}) {
 		return l.values
 	}
@@ -314,7 +314,7 @@ func (r *printedReader) record(l *printedLine, at float64, own bool, sink format
 	}
 	for _, v := range l.values {
 		isOnOtherLine := !own && v.label != "" && !bytes.Contains(r.ownLine, []byte(v.label))
-		if v.label != "" && (own && !v.weak || isOnOtherLine) {
+		if v.label != "" && ((own && !v.weak) || isOnOtherLine) {
 			v.name = v.label + "/" + v.name
 		}
 		v.name = r.evaluation.qualify(l, v)

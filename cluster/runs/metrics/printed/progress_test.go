@@ -75,7 +75,7 @@ func TestProgress(t *testing.T) {
 		tracker.Read([]byte(c.tail), true, c.epochs)
 		got, ok := tracker.Now()
 		differs := got.Epoch != c.want.Epoch || got.Epochs != c.want.Epochs || math.Abs(got.Fraction-c.want.Fraction) > 1e-9
-		if ok == c.none || ok && differs {
+		if ok == c.none || (ok && differs) {
 			t.Errorf("%q of %d: %+v, %t; want %+v", c.tail[:min(len(c.tail), 100)], c.epochs, got, ok, c.want)
 		}
 	}

@@ -267,9 +267,9 @@ func mayAssign(rest []byte) bool {
 // it is the first value of its line, so are the others.
 func (s *lineScanner) repeatsBest(w *word) bool {
 	followsMax := s.previous != nil && s.previous.lower == "max"
-	is := s.best || w.role == roleBest || followsMax && w.result
+	is := s.best || w.role == roleBest || (followsMax && w.result)
 	if is && w.role != roleCounter {
-		s.allBest = s.allBest || s.best && len(s.values) == 0
+		s.allBest = s.allBest || (s.best && len(s.values) == 0)
 		s.best, s.pastBest = false, true
 	}
 	return is
@@ -296,7 +296,7 @@ func (s *lineScanner) name(v *printedValue, w *word, before []*word, remark stri
 			v.name = strings.TrimSuffix(q.text, ".") + "_" + v.name
 		}
 		v.result, v.loss = true, v.loss || q.loss
-		v.special = v.special || !q.result && !q.summarizes()
+		v.special = v.special || (!q.result && !q.summarizes())
 	}
 	const longestRemark = 12
 	switch split := formats.SplitIn(strings.ReplaceAll(remark, ",", " ")); {

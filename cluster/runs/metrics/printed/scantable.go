@@ -115,7 +115,7 @@ func (t *printedTable) head(text []byte, words lexicon) bool {
 		next.classes = next.classes || w.lower == "class"
 		next.columns = append(next.columns, tableColumn{name, w})
 	}
-	if results == 0 || results == 1 && next.columns[0].role != roleCounter {
+	if results == 0 || (results == 1 && next.columns[0].role != roleCounter) {
 		return false
 	}
 	*t = next

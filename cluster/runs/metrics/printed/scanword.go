@@ -92,7 +92,7 @@ func newWord(text string) *word {
 func (w *word) qualifies() bool {
 	const longest = 24
 	isPlain := w.split == "" && len(w.text) <= longest && !strings.ContainsAny(w.text, "./")
-	return w.summarizes() || (w.role == roleName || w.role == roleItem) && isPlain
+	return w.summarizes() || ((w.role == roleName || w.role == roleItem) && isPlain)
 }
 
 // summarizes reports whether a word denotes the mean over all classes, images or batches.

@@ -115,7 +115,7 @@ func readSign(line []byte) (s sign, ok bool) {
 	if m := plannedEpochs().FindSubmatch(line); m != nil {
 		return sign{epochs: number(m[1]) + number(m[2]), planned: true}, true
 	}
-	if bytes.HasPrefix(line, []byte("cvlab: ")) || containsEpoch(line) && loadsFile().Match(line) {
+	if bytes.HasPrefix(line, []byte("cvlab: ")) || (containsEpoch(line) && loadsFile().Match(line)) {
 		return s, false
 	}
 	m := epochTrain().FindSubmatch(line)

@@ -176,7 +176,7 @@ func (c *Config) generate() (traces []Trace) {
 		w := c.workload
 		w.Load = 0.7 + 0.1*float64(i%3)
 		generate := w.Generate
-		if c.arrivals == arrivalsReal || c.arrivals == arrivalsMixed && i%2 == 1 {
+		if c.arrivals == arrivalsReal || (c.arrivals == arrivalsMixed && i%2 == 1) {
 			generate = w.Sample
 		}
 		traces = append(traces, generate(c.Lab, c.seed+uint64(i)))

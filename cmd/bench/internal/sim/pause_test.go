@@ -61,7 +61,7 @@ func TestPausesConserveWork(t *testing.T) {
 	o := play(t, trace, lab, Options{})
 	for i, j := range trace {
 		extra := o.Ends[i] - o.Starts[i] - j.Run
-		if o.Starts[i] < j.Submit || extra != 0 && (!j.Resumable || extra < saveTime) {
+		if o.Starts[i] < j.Submit || (extra != 0 && (!j.Resumable || extra < saveTime)) {
 			t.Errorf("job %d, %+v, ran from %s to %s", i, j, o.Starts[i], o.Ends[i])
 		}
 	}

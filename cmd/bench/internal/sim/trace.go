@@ -107,7 +107,7 @@ func ReadTrace(r io.Reader, lab Lab) (Trace, error) {
 			return nil, fmt.Errorf("%w; save the trace as CSV", err)
 		}
 		switch all := strings.TrimSpace(strings.Join(row, "")); {
-		case all == "" || header == nil && all == "sep=":
+		case all == "" || (header == nil && all == "sep="):
 		case header == nil:
 			header, err = readHeader(row)
 		default:

@@ -159,7 +159,7 @@ func (c *cluster) report() {
 	waiting := c.waiting()
 	var commands []*fsm.Measure
 	for _, a := range c.active {
-		if a.report > c.now || a.reported && !waiting {
+		if a.report > c.now || (a.reported && !waiting) {
 			continue
 		}
 		i := slices.IndexFunc(commands, func(m *fsm.Measure) bool { return m.Node == a.Node })

@@ -88,7 +88,7 @@ func (s *staleness) code(err error) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	refusal, refused := errors.AsType[*api.Error](err)
-	if s.seen && (err == nil || refused && refusal.Status == http.StatusNotFound) {
+	if s.seen && (err == nil || (refused && refusal.Status == http.StatusNotFound)) {
 		return exitcode.Unreachable
 	}
 	if err == nil {

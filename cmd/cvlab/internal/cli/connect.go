@@ -134,13 +134,13 @@ func (t target) running() (string, error) {
 // tokenFor finds the token. That of a node's directory and that of a login go to no other server than theirs, unless the
 // directory was named along with the server.
 func (env *Env) tokenFor(t target, server string, loggedIn bool) (string, error) {
-	if token, err := givenToken(); err != nil || token != "" && mayHave(server, token) {
+	if token, err := givenToken(); err != nil || (token != "" && mayHave(server, token)) {
 		return token, err
 	}
 	if loggedIn && t.login.Token != "" {
 		return t.login.Token, nil
 	}
-	if env.Data != "" || os.Getenv("CVLAB_DATA_DIR") != "" || t.here.HTTP != "" && sameServer(server, t.here.HTTP) {
+	if env.Data != "" || os.Getenv("CVLAB_DATA_DIR") != "" || (t.here.HTTP != "" && sameServer(server, t.here.HTTP)) {
 		// Without the right to read it, the settings' counts.
 		if token, err := local.ReadToken(t.dir); err == nil {
 			return token, nil
@@ -185,7 +185,7 @@ func HostPort(server string) (string, error) {
 		return "", exitcode.Usagef("Invalid server URL %q: expected a URL such as https://host:8000", server)
 	}
 	host := strings.ToLower(u.Hostname())
-	if ip := net.ParseIP(host); host == "localhost" || ip != nil && ip.IsLoopback() {
+	if ip := net.ParseIP(host); host == "localhost" || (ip != nil && ip.IsLoopback()) {
 		host = "127.0.0.1"
 	}
 	return net.JoinHostPort(host, cmp.Or(u.Port(), port[u.Scheme])), nil
@@ -194,7 +194,7 @@ func HostPort(server string) (string, error) {
 // HasServer says whether somebody has said whom the client commands talk to, so that a machine without a node has a cluster to ask.
 func (env *Env) HasServer(s config.Settings) bool {
 	login, _ := config.LoadLogin() // what is wrong with it is found when the cluster is asked
-	return env.Server != "" || env.Data == "" && cmp.Or(os.Getenv("CVLAB_SERVER_URL"), s.ServerURL, login.ServerURL) != ""
+	return env.Server != "" || (env.Data == "" && cmp.Or(os.Getenv("CVLAB_SERVER_URL"), s.ServerURL, login.ServerURL) != "")
 }
 
 // refreshMachines is how old the list may get before a command asks for a new one.

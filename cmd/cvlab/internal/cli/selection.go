@@ -73,7 +73,7 @@ func (s *Selection) Given() bool {
 // runs. what names both, as in "run IDs or level".
 func (s *Selection) RunsThen(what string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
-		if len(args) == 0 || len(args) == 1 && !s.Given() {
+		if len(args) == 0 || (len(args) == 1 && !s.Given()) {
 			return UsageError(cmd, "Missing "+what)
 		}
 		return nil

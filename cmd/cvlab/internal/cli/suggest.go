@@ -134,7 +134,7 @@ func isTypo(word, name string) bool {
 		word, name = word[:len(word)-1], name[:len(name)-1]
 	}
 	swapped := len(word) == 2 && len(name) == 2 && word[0] == name[1] && word[1] == name[0]
-	return swapped || len(word) <= 1 && len(name) <= 1
+	return swapped || (len(word) <= 1 && len(name) <= 1)
 }
 
 // FlagError converts an error in the flags of cmd to a usage error, with the flag that was probably

@@ -138,7 +138,7 @@ func (f *NodeFlags) Complete(file *NodeFlags) {
 	in := file.settings()
 	for i, s := range f.settings() {
 		to := reflect.ValueOf(s.to).Elem()
-		if !to.IsZero() || f.flags != nil && f.flags.Changed(s.Flag) {
+		if !to.IsZero() || (f.flags != nil && f.flags.Changed(s.Flag)) {
 			continue
 		}
 		to.Set(reflect.ValueOf(in[i].to).Elem())

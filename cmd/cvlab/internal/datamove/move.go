@@ -123,7 +123,7 @@ func (m *Move) staging() string { return m.To + ".partial-" + m.ID }
 func (m *Move) Committed() bool {
 	dir, err := os.Lstat(m.To)
 	_, merr := os.Lstat(filepath.Join(m.To, m.marker()))
-	return m.Adopted || err == nil && dir.IsDir() && merr == nil
+	return m.Adopted || (err == nil && dir.IsDir() && merr == nil)
 }
 
 // Commit puts the data at the destination. The caller must have saved the journal, and must hold

@@ -109,7 +109,7 @@ func (f *finder) registeredInCode() {
 	own := wordsOf(slices.Concat(f.command, f.Named))
 	isNamed := func(c candidate) bool {
 		config := strings.TrimSuffix(path.Base(c.file), path.Ext(c.file))
-		return hasWords(own, c.dataset.Name) || hasWords(own, path.Base(c.dataset.Path)) || path.Ext(c.file) != ".py" && hasWords(own, config)
+		return hasWords(own, c.dataset.Name) || hasWords(own, path.Base(c.dataset.Path)) || (path.Ext(c.file) != ".py" && hasWords(own, config))
 	}
 	// A file's list is narrowed by a choice among its datasets. Other files may have further ones.
 	byFile := map[string][]candidate{}

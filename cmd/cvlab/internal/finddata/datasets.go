@@ -65,8 +65,8 @@ func Locate(all []api.Dataset) []Dataset {
 // localDirs returns Dirs. The same path on another machine is no evidence of the same data, so it
 // counts only for the same directory, or for the user's own dataset if it hides nothing.
 func (d *Dataset) localDirs() []string {
-	isSameDirectory := func() bool { return localdata.HasMark(d.Path, d.Mark) || d.Mark == "" && localdata.Shared(d.Path) }
-	if len(d.Dirs) > 0 || isSameDirectory() || d.own() && !localdata.Holds(d.Path) {
+	isSameDirectory := func() bool { return localdata.HasMark(d.Path, d.Mark) || (d.Mark == "" && localdata.Shared(d.Path)) }
+	if len(d.Dirs) > 0 || isSameDirectory() || (d.own() && !localdata.Holds(d.Path)) {
 		return slices.Compact([]string{d.Path, ship.OnMachines(ship.Resolve(d.Path))})
 	}
 	return nil

@@ -174,7 +174,7 @@ func (f *finder) allSources() []ship.Source {
 // place examines a directory that runs reach by a relative path.
 func (f *finder) place(p ship.Place) {
 	name := path.Base(p.Path)
-	if f.Spec.NeedsKit() && !subpath.Within(p.Path, "data") || isSoftware(p.Local) {
+	if (f.Spec.NeedsKit() && !subpath.Within(p.Path, "data")) || isSoftware(p.Local) {
 		return // the kit runs beside its code, and has only data linked there
 	}
 	var below []string
@@ -183,7 +183,7 @@ func (f *finder) place(p ship.Place) {
 			below = append(below, r.below)
 		}
 	}
-	if dir := path.Base(path.Dir(p.Path)); p.Required || codepath.IsDataName(dir) && slices.ContainsFunc(references(f.allSources(), dir), reference.whole) {
+	if dir := path.Base(path.Dir(p.Path)); p.Required || (codepath.IsDataName(dir) && slices.ContainsFunc(references(f.allSources(), dir), reference.whole)) {
 		below = []string{""}
 	}
 	if len(below) == 0 {
@@ -250,7 +250,7 @@ func (f *finder) visit(d directory) {
 func (f *finder) unprovided(d directory) []string {
 	other := spec.Overlapping(f.inputs, d.reached)
 	inPlace := slices.ContainsFunc(f.Spec.LocalData, func(dir string) bool { return subpath.Within(ship.OnMachines(d.local), dir) })
-	if inPlace || other != nil && subpath.Within(d.reached, other.Path) {
+	if inPlace || (other != nil && subpath.Within(d.reached, other.Path)) {
 		return nil
 	}
 	target, isShipped := f.shipped[d.local]
@@ -272,8 +272,8 @@ func (f *finder) unprovided(d directory) []string {
 		return nil
 	}
 	whole := slices.Contains(d.below, "")
-	hasOnlyEntries := partly || d.byEntry && !whole
-	if other != nil || hasOnlyEntries || dataset == nil && f.leadsToDataset(d.local) {
+	hasOnlyEntries := partly || (d.byEntry && !whole)
+	if other != nil || hasOnlyEntries || (dataset == nil && f.leadsToDataset(d.local)) {
 		return f.unprovidedEntries(d, whole)
 	}
 	if localdata.Holds(d.local) {
@@ -293,18 +293,18 @@ func (f *finder) standsFor(d *Dataset, local string) bool {
 			return false
 		}
 	}
-	return !f.written[d.Ref] && (d.own() || d.Problem == "" && d.Modified() == "")
+	return !f.written[d.Ref] && (d.own() || (d.Problem == "" && d.Modified() == ""))
 }
 
 // leadsToDataset reports whether a dataset is below a directory, or linked from it.
 func (f *finder) leadsToDataset(local string) bool {
-	return len(f.registeredBelow(local)) > 0 || len(f.registered) > 0 && slices.ContainsFunc(localdata.Entries(local), func(e os.DirEntry) bool {
+	return len(f.registeredBelow(local)) > 0 || (len(f.registered) > 0 && slices.ContainsFunc(localdata.Entries(local), func(e os.DirEntry) bool {
 		if e.Type() != os.ModeSymlink {
 			return false
 		}
 		d, _ := f.datasetOf(filepath.Join(local, e.Name()))
 		return d != nil
-	})
+	}))
 }
 
 // unprovidedEntries is unprovided for the entries of a directory.

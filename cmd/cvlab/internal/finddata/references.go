@@ -121,7 +121,7 @@ func referenceAt(before, after string, python bool) (reference, bool) {
 		return reference{}, false // a part of another name
 	case len(above) > 1 && (above[0] == '/' || above[0] == '~'):
 		return reference{}, false // an absolute path or a URL
-	case isBareName && (python && !isString || isKey(key, next)):
+	case isBareName && ((python && !isString) || isKey(key, next)):
 		return reference{}, false
 	case python && above == "" && !isString && !strings.ContainsAny(key[strings.LastIndexByte(key, '\n')+1:], `"'`):
 		return reference{}, false // a division

@@ -35,7 +35,7 @@ func helpCommand(ios *term.IO, root *cobra.Command) *cobra.Command {
 		RunE: func(_ *cobra.Command, args []string) error {
 			about, rest, err := root.Find(args)
 			isCommand := err == nil && len(rest) == 0
-			if len(args) == 1 || !isCommand && len(args) > 0 { // one word may be both, such as cluster
+			if len(args) == 1 || (!isCommand && len(args) > 0) { // one word may be both, such as cluster
 				page, err := docs.Read(cli.Language(), args[0])
 				if err == nil {
 					return printPage(ios, page)

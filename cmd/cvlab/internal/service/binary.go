@@ -30,8 +30,8 @@ func foreignPart(path string) string {
 	for ; ; path = filepath.Dir(path) {
 		if info, err := os.Stat(path); err == nil {
 			st := info.Sys().(*syscall.Stat_t)
-			shared := info.Mode()&0o002 != 0 || info.Mode()&0o020 != 0 && st.Gid != 0
-			if st.Uid != 0 || shared && info.Mode()&fs.ModeSticky == 0 {
+			shared := info.Mode()&0o002 != 0 || (info.Mode()&0o020 != 0 && st.Gid != 0)
+			if st.Uid != 0 || (shared && info.Mode()&fs.ModeSticky == 0) {
 				return path
 			}
 		}

@@ -90,7 +90,7 @@ func fileDigest(path string) string {
 // or removed.
 func (h *host) saveEditedUnit() error {
 	data, err := os.ReadFile(h.unit)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && digest(data) == h.made.Unit {
+	if errors.Is(err, fs.ErrNotExist) || (err == nil && digest(data) == h.made.Unit) {
 		return nil
 	}
 	saved := h.unit + "." + digest(data)[:8] + ".saved"
@@ -142,7 +142,7 @@ func (h *host) keepSharedMemory(ctx context.Context) error {
 	files, _ := filepath.Glob(h.logind + ".d/*.conf") // the pattern is valid
 	for _, file := range append(files, h.logind) {
 		text, _ := os.ReadFile(file) // the main file is optional
-		if removeIPCLine.Match(text) || file == h.dropIn() && string(text) != logindText {
+		if removeIPCLine.Match(text) || (file == h.dropIn() && string(text) != logindText) {
 			return fmt.Errorf("%s has an administrator's setting, which cvlab does not override%s", file, remedy)
 		}
 	}

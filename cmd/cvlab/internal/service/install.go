@@ -163,7 +163,7 @@ func runInstall(ctx context.Context, env *cli.Env, f *installFlags) (err error) 
 			}
 		}
 	}
-	fresh := !i.began || i.here == nil && i.move == nil && systemd.InstalledWords(i.Path) == nil
+	fresh := !i.began || (i.here == nil && i.move == nil && systemd.InstalledWords(i.Path) == nil)
 	if err := i.host.saveEditedUnit(); err != nil {
 		return err
 	}

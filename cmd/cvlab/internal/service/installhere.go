@@ -129,7 +129,7 @@ func (i *installation) mayKeep(*installFlags) error {
 		return nil
 	case i.User && h.UID != os.Geteuid():
 		return fmt.Errorf("cvlab on this machine is already running as %s\nSign in to it with: cvlab login http://127.0.0.1:8000", local.AccountName(h.UID))
-	case h.Unit == "" || h.UserUnit && (i.User || convertsUserUnit):
+	case h.Unit == "" || (h.UserUnit && (i.User || convertsUserUnit)):
 		return nil
 	case h.UserUnit:
 		return fmt.Errorf("cvlab is managed by a user service of %s\nRun this as %[1]s first: cvlab uninstall --user", local.AccountName(h.UID))

@@ -48,7 +48,7 @@ func (s *Snapshot) buildProducts(ctx context.Context, editable, named []string) 
 			if err != nil || s.has(name) || names(named, name) {
 				continue
 			}
-			built := isExtension(e.Name()) || e.Name() == "_version.py" || isPackage && e.Name() == "version.py"
+			built := isExtension(e.Name()) || e.Name() == "_version.py" || (isPackage && e.Name() == "version.py")
 			switch {
 			case e.IsDir() && path.Ext(name) == ".egg-info", built && info.Mode().IsRegular() && info.Size() <= min(room, mostIgnored):
 				room -= info.Size()
@@ -70,7 +70,7 @@ func (s *Snapshot) buildProducts(ctx context.Context, editable, named []string) 
 func (s *Snapshot) pythonDirectories() []string {
 	dirs := map[string]bool{}
 	for _, f := range s.Files {
-		if ext := path.Ext(f.Path); ext != ".py" && ext != ".pyx" || strings.Contains(f.Path, "build/"+linkTreePrefix) {
+		if ext := path.Ext(f.Path); (ext != ".py" && ext != ".pyx") || strings.Contains(f.Path, "build/"+linkTreePrefix) {
 			continue
 		}
 		for dir := path.Dir(f.Path); !dirs[dir]; dir = path.Dir(dir) {

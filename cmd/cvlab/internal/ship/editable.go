@@ -39,7 +39,7 @@ func EditableIn(dir string) Editable {
 	}
 	e.Paths = slices.DeleteFunc(e.Paths, func(name string) bool {
 		isInstalled := strings.Contains(name, "site-packages") || strings.Contains(name, "dist-packages")
-		return !filepath.IsAbs(name) || isInstalled || !fsutil.Exists(name) && !fsutil.Exists(name+".py")
+		return !filepath.IsAbs(name) || isInstalled || (!fsutil.Exists(name) && !fsutil.Exists(name+".py"))
 	})
 	slices.Sort(e.Paths)
 	e.Paths = slices.Compact(e.Paths)
@@ -67,7 +67,7 @@ func UserPackages(dir string) []string {
 	for _, site := range userSites(dir) {
 		for _, file := range glob(site, "[A-Za-z]*") {
 			switch name, ext, _ := strings.Cut(filepath.Base(file), "."); {
-			case strings.Contains(name, "-") || ext != "" && ext != "py" && !strings.HasSuffix(ext, "so"):
+			case strings.Contains(name, "-") || (ext != "" && ext != "py" && !strings.HasSuffix(ext, "so")):
 			case len(glob(dir, "lib/python*/site-packages/"+filepath.Base(file))) > 0:
 				hiding = append(hiding, name)
 			default:

@@ -42,7 +42,7 @@ func TooBroad(dir string) bool {
 	_, hasHome := Below(dir, home)
 	_, hasTemp := Below(dir, os.TempDir())
 	_, err := os.Stat(filepath.Join(dir, ".git"))
-	return hasHome || err != nil && (hasTemp || filepath.Dir(filepath.Dir(dir)) == filepath.Dir(dir))
+	return hasHome || (err != nil && (hasTemp || filepath.Dir(filepath.Dir(dir)) == filepath.Dir(dir)))
 }
 
 // Resolve returns the absolute path of name without symlinks, as far as it exists.

@@ -251,7 +251,7 @@ func (s *Snapshot) leftOut(ctx context.Context, mentioned, with, above []string)
 			if err := s.add(ctx, s.dir, name); err != nil {
 				return err
 			}
-		case needed || info.IsDir() && codepath.IsDataName(path.Base(name)):
+		case needed || (info.IsDir() && codepath.IsDataName(path.Base(name))):
 			s.linkInside(name)
 			s.notePlace(name, "%s is ignored by git and not uploaded; runs read it from %s on machines where that path exists", name, at)
 		case inData[name]:

@@ -164,7 +164,7 @@ func TestCredentialsAreNotShipped(t *testing.T) {
 	_ = exec.Command("git", "-C", run, "update-index", "-q", "--refresh").Run()
 	for _, args := range [][]string{{"status", "--porcelain"}, {"diff", "HEAD"}, {"cat-file", "--batch-all-objects", "--batch"}} {
 		out, err := exec.Command("git", append([]string{"-C", run}, args...)...).CombinedOutput()
-		if err != nil || bytes.Contains(out, []byte("canary")) || bytes.Contains(out, []byte(".netrc")) && args[0] != "cat-file" {
+		if err != nil || bytes.Contains(out, []byte("canary")) || (bytes.Contains(out, []byte(".netrc")) && args[0] != "cat-file") {
 			t.Errorf("git %v: %v\n%s", args, err, out)
 		}
 	}

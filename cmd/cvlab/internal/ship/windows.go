@@ -90,7 +90,7 @@ func (c *scriptConverter) scan(commands string) {
 // other files.
 func (c *scriptConverter) read(f api.CodeFile) []byte {
 	name, ext := path.Base(f.Path), path.Ext(f.Path)
-	shell := c.sourced[name] && ext != ".py" || slices.Contains([]string{".sh", ".bash", ".zsh", ".sbatch", ".slurm", ".mk"}, ext) || strings.EqualFold(name, "Makefile")
+	shell := (c.sourced[name] && ext != ".py") || slices.Contains([]string{".sh", ".bash", ".zsh", ".sbatch", ".slurm", ".mk"}, ext) || strings.EqualFold(name, "Makefile")
 	mayBeScript := shell || ext == "" || ext == ".py" || f.Executable || c.executed[name]
 	if f.Link != "" || f.Size == 0 || f.Size > maxConverted || strings.HasPrefix(f.Path, codepath.GitDir+"/") || !mayBeScript {
 		return nil

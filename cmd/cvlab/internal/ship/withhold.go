@@ -45,7 +45,7 @@ const maxWithheld = 20
 // isWithheld reports whether a repository file must not reach a run in any form, even if it was
 // deleted locally.
 func (s *Snapshot) isWithheld(name string) bool {
-	return slices.Contains(s.withheld, name) || credential.IsFile(name) && !s.has(name)
+	return slices.Contains(s.withheld, name) || (credential.IsFile(name) && !s.has(name))
 }
 
 func (s *Snapshot) hasCredentials(f api.CodeFile) bool {

@@ -26,7 +26,7 @@ const (
 func Section(goos string, proxy, named []string) (string, error) {
 	var words []string
 	for _, word := range proxy {
-		if strings.ContainsFunc(word, unicode.IsControl) || goos == "windows" && strings.Contains(word, `"`) {
+		if strings.ContainsFunc(word, unicode.IsControl) || (goos == "windows" && strings.Contains(word, `"`)) {
 			return "", fmt.Errorf("cannot write %q in an SSH configuration: use a path without control characters or quotes", word)
 		}
 		words = append(words, strings.ReplaceAll(quote(goos, word), "%", "%%"))

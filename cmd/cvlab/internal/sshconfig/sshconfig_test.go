@@ -133,7 +133,7 @@ func TestHostNames(t *testing.T) {
 		}
 	}
 	for name, want := range map[string]string{"Big": "big.cvlab", "big.cvlab": "big.cvlab", "17": "", "a b": "", "*": ""} {
-		if got, ok := Name(name); ok != (want != "") || ok && got != want {
+		if got, ok := Name(name); ok != (want != "") || (ok && got != want) {
 			t.Errorf("Name(%q) = %q, %t; want %q", name, got, ok, want)
 		}
 	}

@@ -58,7 +58,7 @@ func TestTableFitsEveryWidth(t *testing.T) {
 				}
 				for start, number := range map[string]string{"0.0": "0.00125|20.0 MiB", "16": "16.8 GiB"} {
 					a, b, _ := strings.Cut(number, "|")
-					whole := strings.Contains(line, a) || b != "" && strings.Contains(line, b)
+					whole := strings.Contains(line, a) || (b != "" && strings.Contains(line, b))
 					if width >= minWidth && strings.Contains(line, start) && !whole {
 						t.Errorf("%d columns: broken number: %q", width, line)
 					}

@@ -12,7 +12,7 @@ func Plain(s string) string {
 		if r == '\t' { // common in the output of trainings
 			return ' '
 		}
-		isControl := r < ' ' || r == 0x7f || r >= 0x80 && r < 0xa0
+		isControl := r < ' ' || r == 0x7f || (r >= 0x80 && r < 0xa0)
 		if isControl || turnsText(r) {
 			return utf8.RuneError
 		}
@@ -23,7 +23,7 @@ func Plain(s string) string {
 // turnsText knows the characters that make a line look like another one: line separators and changes of direction.
 func turnsText(r rune) bool {
 	separatesLines := r == 0x2028 || r == 0x2029
-	changesDirection := r >= 0x202a && r <= 0x202e || r >= 0x2066 && r <= 0x2069
+	changesDirection := (r >= 0x202a && r <= 0x202e) || (r >= 0x2066 && r <= 0x2069)
 	return separatesLines || changesDirection
 }
 

@@ -78,7 +78,7 @@ func (m *Multirun) readAxes(from, to, limit int) error {
 		}
 		values, ok := valuesOf(o[2], 0, limit)
 		setsSweeper := strings.Contains(o[1], "hydra/sweeper") || strings.Contains(o[1], "hydra.sweeper")
-		if !ok || word.Dynamic && values != nil || setsSweeper {
+		if !ok || (word.Dynamic && values != nil) || setsSweeper {
 			return message.Err("hydra.cannot_list", "override", usertext.Quote(word.Text))
 		}
 		if values != nil {

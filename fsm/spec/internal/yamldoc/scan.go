@@ -54,7 +54,7 @@ func (s *scanner) ends(i int) bool { return i >= len(s.text) || lineEnd(s.text[i
 
 // splits reports whether the character at an offset makes the preceding character an indicator.
 func (s *scanner) splits(i int) bool {
-	return s.ends(i) || isBlank(s.text[i]) || s.flow > 0 && strings.IndexByte(",[]{}", s.text[i]) >= 0
+	return s.ends(i) || isBlank(s.text[i]) || (s.flow > 0 && strings.IndexByte(",[]{}", s.text[i]) >= 0)
 }
 
 func (s *scanner) add(kind partKind, from, to int) {
@@ -106,7 +106,7 @@ func (s *scanner) token(begin int) {
 		s.i++
 	case c == '#' && s.mayStartComment(begin):
 		s.rest(comment)
-	case c == ':' && (s.splits(s.i+1) || s.flow > 0 && !s.open):
+	case c == ':' && (s.splits(s.i+1) || (s.flow > 0 && !s.open)):
 		s.i++
 		s.fresh, s.open = true, false
 	case s.flow > 0 && (c == ',' || c == ']' || c == '}'):

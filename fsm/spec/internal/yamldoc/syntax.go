@@ -105,7 +105,7 @@ var (
 func adviseLine(line, what string) (column int, hint message.Message) {
 	indent := len(line) - len(strings.TrimLeft(line, " \t"))
 	switch {
-	case tabIndent().MatchString(line) || strings.Contains(what, "cannot start any token") && strings.Contains(line, "\t"):
+	case tabIndent().MatchString(line) || (strings.Contains(what, "cannot start any token") && strings.Contains(line, "\t")):
 		return 1 + utf8.RuneCountInString(line[:strings.IndexByte(line, '\t')]), message.New("config.hint_tab")
 	case strings.Contains(what, "':'") && tightColon().MatchString(line):
 		m := tightColon().FindStringSubmatchIndex(line)

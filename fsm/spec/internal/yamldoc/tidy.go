@@ -241,7 +241,7 @@ func (t *tidier) withoutTabIndents(text string) string {
 	for _, width := range []int{2, 4, 8} {
 		out := leadingTabs().ReplaceAllStringFunc(text, func(s string) string { return expandTabs(s, width) })
 		root, err := Load(out)
-		if err != nil || data != nil && !equal(root, data) {
+		if err != nil || (data != nil && !equal(root, data)) {
 			return text
 		}
 		if data == nil {

@@ -172,7 +172,7 @@ var escape = sync.OnceValue(func() *regexp.Regexp {
 // stripControl takes terminal colours, titles and other control characters out.
 func stripControl(s string) string {
 	return strings.Map(func(r rune) rune {
-		if r < ' ' && r != '\t' && r != '\r' || r == 0x7f {
+		if (r < ' ' && r != '\t' && r != '\r') || r == 0x7f {
 			return -1
 		}
 		return r

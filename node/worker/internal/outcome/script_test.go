@@ -24,7 +24,7 @@ func TestProblemsInOutput(t *testing.T) {
 		if offset, found := FindMissing(strings.NewReader(all), int64(len(all))); found {
 			got = DescribeMissing([]byte(all[offset:][:TailSize])).String()
 		}
-		if !strings.Contains(got, want) || want == "" && got != "" {
+		if !strings.Contains(got, want) || (want == "" && got != "") {
 			t.Errorf("%q: got %q, want %q", output, got, want)
 		}
 	}

@@ -30,7 +30,7 @@ func TestCollectiveTimeout(t *testing.T) {
 		"a lost peer":           {raise + "torch.distributed.DistBackendError: NCCL error: remote process exited\n", none},
 		"another timeout":       {raise + "TimeoutError: timed out\n", none},
 	} {
-		if got, found := CollectiveTimeout([]byte(c.tail)); found != (c.want != none) || found && got != c.want {
+		if got, found := CollectiveTimeout([]byte(c.tail)); found != (c.want != none) || (found && got != c.want) {
 			t.Errorf("%s: got %s, %t; want %s", name, got, found, c.want)
 		}
 	}

@@ -40,7 +40,7 @@ func TestTryAKit(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			got := c.kit.Try(t.Context(), nil, env)
-			if c.want == "" && !got.IsZero() || !strings.Contains(got.String(), c.want) {
+			if (c.want == "" && !got.IsZero()) || !strings.Contains(got.String(), c.want) {
 				t.Errorf("it says %q, want %q", got, c.want)
 			}
 			if c.want != "" && !strings.Contains(got.In(message.Korean), "없음") && !strings.Contains(got.In(message.Korean), "시작되지 않음") {

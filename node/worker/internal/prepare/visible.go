@@ -45,7 +45,7 @@ func visible(known []fsm.GPU, given []string, asked string) string {
 	numbers := make([]string, 0, len(given))
 	for _, uuid := range given {
 		i := slices.IndexFunc(known, func(g fsm.GPU) bool { return g.UUID == uuid })
-		if i < 0 || byUUID && (strings.HasPrefix(uuid, "GPU-") || strings.HasPrefix(uuid, "MIG-")) {
+		if i < 0 || (byUUID && (strings.HasPrefix(uuid, "GPU-") || strings.HasPrefix(uuid, "MIG-"))) {
 			return strings.Join(given, ",")
 		}
 		numbers = append(numbers, strconv.Itoa(known[i].Index))

@@ -61,7 +61,7 @@ func (s *Handlers) Join(w http.ResponseWriter, r *http.Request, q api.JoinReques
 	for range s.Cluster.State().View().Nodes() {
 		members++
 	}
-	if q.Peer == "" || q.Token == "" && members <= 1 { // a member of this cluster needs no token
+	if q.Peer == "" || (q.Token == "" && members <= 1) { // a member of this cluster needs no token
 		return api.NewError(http.StatusUnprocessableEntity, message.New("api.join_incomplete"), message.Plain("cvlab join PEER"))
 	}
 	if err := s.Joins.JoinOther(r.Context(), q.Peer, q.Token); err != nil {

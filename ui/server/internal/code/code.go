@@ -161,7 +161,7 @@ func (s *Service) Get(w http.ResponseWriter, r *http.Request) error {
 // grant access to a private project's code.
 func (s *Service) Snapshot(r *http.Request, digest string) (*api.CodeSnapshot, error) {
 	c, err := s.Store.Snapshot(r.Context(), digest)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && c.Owner != handler.CallerOf(r).User && s.View(r).HidesCode(digest) {
+	if errors.Is(err, fs.ErrNotExist) || (err == nil && c.Owner != handler.CallerOf(r).User && s.View(r).HidesCode(digest)) {
 		return nil, api.NewError(http.StatusNotFound, message.New("api.code_not_found", "digest", message.Clip(digest, 64)), message.New("api.code_ship_it"))
 	}
 	return c, err

@@ -106,7 +106,7 @@ func changes(a, b []api.CodeFile) [][2]api.CodeFile {
 	var out [][2]api.CodeFile
 	for len(a) > 0 || len(b) > 0 {
 		switch {
-		case len(b) == 0 || len(a) > 0 && a[0].Path < b[0].Path:
+		case len(b) == 0 || (len(a) > 0 && a[0].Path < b[0].Path):
 			out, a = append(out, [2]api.CodeFile{a[0], {}}), a[1:]
 		case len(a) == 0 || b[0].Path < a[0].Path:
 			out, b = append(out, [2]api.CodeFile{{}, b[0]}), b[1:]

@@ -31,15 +31,15 @@ func (s *Service) credentialsIn(ctx context.Context, digest string, c *api.CodeS
 		if strings.HasPrefix(f.Path, api.CodeOwnFiles) {
 			continue
 		}
-		found := f.Link == "" && credential.IsFile(f.Path) || containsAny(masks, []byte(f.Path+"\x00"+f.Link))
+		found := (f.Link == "" && credential.IsFile(f.Path)) || containsAny(masks, []byte(f.Path+"\x00"+f.Link))
 		suspect := credential.MayBeFile(f.Path) && f.Size <= credential.MostRead
-		needsScan := suspect || len(masks) > 0 && f.Size <= maxScanned
+		needsScan := suspect || (len(masks) > 0 && f.Size <= maxScanned)
 		if !found && f.Link == "" && f.Size > 0 && needsScan {
 			text, err := s.codeFile(ctx, digest, f.Path)
 			if err != nil {
 				return nil, err
 			}
-			found = suspect && credential.InFile(f.Path, text) || containsAny(masks, text)
+			found = (suspect && credential.InFile(f.Path, text)) || containsAny(masks, text)
 		}
 		if found {
 			names = append(names, f.Path)

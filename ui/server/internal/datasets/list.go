@@ -83,7 +83,7 @@ func (l listing) dataset(d *fsm.Dataset) api.Dataset {
 	out := api.Dataset{
 		Name: d.Name, Owner: d.Owner, Ref: d.String(), Lab: d.Lab, Projects: append([]string{}, d.Projects...), Hub: d.Hub,
 		Node: nodeName(l.view, d.Node), Path: d.Path, Versions: []api.DatasetVersion{},
-		MayChange: l.caller.Role.Allows(fsm.Admin) || d.Owner == l.caller.User && l.caller.Role.Allows(fsm.Member),
+		MayChange: l.caller.Role.Allows(fsm.Admin) || (d.Owner == l.caller.User && l.caller.Role.Allows(fsm.Member)),
 	}
 	if d.Owner == l.caller.User {
 		out.Ref = d.Name

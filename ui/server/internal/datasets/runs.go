@@ -51,7 +51,7 @@ func (s *Handlers) hiddenOn(r *http.Request, in fsm.Input, machine string) strin
 	mustRespond := in.Dataset.Owner != user && s.View(r).Version() >= fsm.Version18
 	differs := s.Trees.Differs(r.Context(), nodes, user, in)
 	for _, node := range nodes {
-		if other, responded := differs[node]; other || !responded && mustRespond {
+		if other, responded := differs[node]; other || (!responded && mustRespond) {
 			return node
 		}
 	}

@@ -74,7 +74,7 @@ func (s *Handlers) DeleteFiles(w http.ResponseWriter, r *http.Request, q api.Del
 // neededByRetries names some unsuccessful runs that use files of the runs to be deleted.
 func neededByRetries(v fsm.View, ids []uint64) (warnings []message.Message) {
 	for e := range v.Experiments() {
-		if e.Hidden || e.FilesDeleted != nil || e.Status != fsm.Failed && e.Status != fsm.Cancelled {
+		if e.Hidden || e.FilesDeleted != nil || (e.Status != fsm.Failed && e.Status != fsm.Cancelled) {
 			continue
 		}
 		files := v.Spec(e).Files

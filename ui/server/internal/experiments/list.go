@@ -222,7 +222,7 @@ func (s *Handlers) ListChanges(r *http.Request) (handler.ChangeCheck, error) {
 	}
 	return func(v fsm.View, after uint64) bool {
 		for e := range v.Modified(after) {
-			mayHaveLeft := !e.ArrivedAt.IsZero() || e.Hidden && v.LastProjectMove() > after
+			mayHaveLeft := !e.ArrivedAt.IsZero() || (e.Hidden && v.LastProjectMove() > after)
 			isOfProject := q.Project == "" || e.Project == q.Project || mayHaveLeft
 			isOfUser := q.User == "" || e.User == q.User
 			isOfSweep := q.Sweep == 0 || e.Batch == q.Sweep

@@ -23,7 +23,7 @@ func (s *Handlers) lostFiles(r *http.Request, v fsm.View, experiment uint64) mes
 	files := s.Gate.ForUser(caller.User, handler.IsAdmin(s.Cluster.State().View(), caller))
 	for _, a := range slices.Backward(slices.Collect(v.Attempts(experiment))) {
 		for rank, p := range a.Parts() {
-			if n := v.Node(p.Node); a.FilesDeleted || n != nil && !n.Removed {
+			if n := v.Node(p.Node); a.FilesDeleted || (n != nil && !n.Removed) {
 				continue
 			}
 			run := runs.OfRank(a, rank)

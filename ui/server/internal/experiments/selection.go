@@ -67,7 +67,7 @@ func (s *Handlers) matching(r *http.Request, sel api.BulkSelect) ([]uint64, erro
 	var ids []uint64
 	for e := range presenter.View.Experiments() {
 		tooRecent := sel.OlderThan > 0 && (!e.Status.Ended() || e.EndedAt.After(before))
-		if tooRecent || sel.Mine && e.User != who.User {
+		if tooRecent || (sel.Mine && e.User != who.User) {
 			continue
 		}
 		if q.HasStatus(e.Status) && presenter.Matches(e, q, "") && handler.MayChange(who, e) == nil {

@@ -50,7 +50,7 @@ func (s *Base) Repeatable(h func(http.ResponseWriter, *http.Request) error, repe
 		_ = json.Unmarshal(body, &in) // an invalid body was never applied
 		key := cmp.Or(r.Header.Get(api.HeaderKey), in.Key)
 		refusal, refused := errors.AsType[*api.Error](err)
-		if key == "" || refused && refusal.OutcomeUnknown() {
+		if key == "" || (refused && refusal.OutcomeUnknown()) {
 			return err
 		}
 		// A rejection is final, and another node may just have applied the request.

@@ -99,7 +99,7 @@ func (s *Handlers) ReplaceProgram(w http.ResponseWriter, r *http.Request) error 
 	if err != nil {
 		return s.programError(r, err)
 	}
-	same := of.SHA256 == step.Program.SHA256 || of.Upgrade != nil && of.Upgrade.State == api.UpgradeBegun && of.Upgrade.SHA256 == step.Program.SHA256
+	same := of.SHA256 == step.Program.SHA256 || (of.Upgrade != nil && of.Upgrade.State == api.UpgradeBegun && of.Upgrade.SHA256 == step.Program.SHA256)
 	if !step.Replace || same {
 		return handler.Answer(w, http.StatusOK, of)
 	}

@@ -68,7 +68,7 @@ var wholeNumber = sync.OnceValue(func() *regexp.Regexp {
 // the actual classes.
 func (t *table) readyMatrix() *api.Confusion {
 	header, rows := t.header, slices.DeleteFunc(slices.Clone(t.rows), func(r row) bool {
-		return isTotal(r.cells[0]) || strings.HasPrefix(r.cells[0], "#") && len(r.cells) == 1
+		return isTotal(r.cells[0]) || (strings.HasPrefix(r.cells[0], "#") && len(r.cells) == 1)
 	})
 	// The classes are numbers.
 	if len(rows) > 0 && header == nil && len(rows) == len(rows[0].cells)+1 {
@@ -84,7 +84,7 @@ func (t *table) readyMatrix() *api.Confusion {
 	if len(header) == width-1 { // R omits the corner cell
 		header = append([]string{""}, header...)
 	}
-	if width < 2 || header != nil && len(header) != width || slices.ContainsFunc(rows, func(r row) bool { return len(r.cells) != len(rows[0].cells) }) {
+	if width < 2 || (header != nil && len(header) != width) || slices.ContainsFunc(rows, func(r row) bool { return len(r.cells) != len(rows[0].cells) }) {
 		return nil
 	}
 	columns, actual, start := t.matrixNames(header, rows, width)
@@ -163,7 +163,7 @@ func (t *table) matrixNames(header []string, rows []row, width int) (columns, ac
 	}
 	hasRowNames := distinct && (!numeric || header != nil)
 	switch {
-	case sharesClasses && (sharesAll || named && startsWithClasses()):
+	case sharesClasses && (sharesAll || (named && startsWithClasses())):
 		return columns[1:], actual, 1
 	case named && len(rows) == width && numeric:
 		return columns, columns, 0

@@ -48,7 +48,7 @@ func thinned(class string, points []point) api.PRCurve {
 	for i, p := range points {
 		c.AP += (p.recall - before) * p.precision
 		before = p.recall
-		far := p.recall-kept.recall >= 1.0/maxPoints || len(c.Recall) < 2*maxPoints && max(p.precision-kept.precision, kept.precision-p.precision) >= 0.02
+		far := p.recall-kept.recall >= 1.0/maxPoints || (len(c.Recall) < 2*maxPoints && max(p.precision-kept.precision, kept.precision-p.precision) >= 0.02)
 		if len(points) <= maxPoints || far || i == len(points)-1 {
 			c.Recall, c.Precision, kept = append(c.Recall, p.recall), append(c.Precision, p.precision), p
 		}
@@ -90,7 +90,7 @@ func (t *table) readyCurves() (curves []api.PRCurve) {
 		if list[0].recall > list[len(list)-1].recall {
 			slices.Reverse(list)
 		}
-		if len(list) < 2 || !slices.IsSortedFunc(list, byRecall) && t.column("threshold thresholds thresh thr score conf confidence") < 0 {
+		if len(list) < 2 || (!slices.IsSortedFunc(list, byRecall) && t.column("threshold thresholds thresh thr score conf confidence") < 0) {
 			return nil
 		}
 		slices.SortStableFunc(list, func(a, b point) int { return cmp.Or(byRecall(a, b), cmp.Compare(b.precision, a.precision)) })

@@ -235,7 +235,7 @@ func (w *wire) fields(in extent, each func(num protowire.Number, value uint64, b
 		}
 		in.from += int64(n + size)
 		body := extent{in.from, in.from}
-		if size < 0 || kind == protowire.BytesType && value > uint64(in.to-in.from) {
+		if size < 0 || (kind == protowire.BytesType && value > uint64(in.to-in.from)) {
 			return
 		}
 		if kind == protowire.BytesType {

@@ -111,7 +111,7 @@ func (t *table) scoreColumns(labels map[string]bool) map[string]int {
 				continue
 			}
 			rest := strings.TrimLeft(name[len(prefix):], joiners)
-			if class, _ := t.class(rest); labels[class] || prefix != "" && len(rest) < len(name)-len(prefix) {
+			if class, _ := t.class(rest); labels[class] || (prefix != "" && len(rest) < len(name)-len(prefix)) {
 				columns[class] = i
 			}
 		}

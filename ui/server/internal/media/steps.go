@@ -99,7 +99,7 @@ func (n *name) depth(slot int) int { return strings.Count(n.stem[:n.numbers[slot
 // same files, as in samples/12/cat.png.
 func (s *shape) repeatsInDirectories(slot int) bool {
 	first := &s.names[0]
-	if at := first.numbers[slot]; !strings.HasPrefix(first.stem[at.to:], "/") || at.from > 0 && first.stem[at.from-1] != '/' {
+	if at := first.numbers[slot]; !strings.HasPrefix(first.stem[at.to:], "/") || (at.from > 0 && first.stem[at.from-1] != '/') {
 		return false
 	}
 	below := map[string]bool{}
@@ -141,7 +141,7 @@ func (s *shape) looksLikeTime(slot int) bool {
 		}
 	}
 	hasRoundStrides := round >= 2 && 2*round >= len(values)
-	countsTime := ordered && (2*slow >= len(values) || 4*skips >= len(values) && s.isCounter(slot))
+	countsTime := ordered && (2*slow >= len(values) || (4*skips >= len(values) && s.isCounter(slot)))
 	return countsTime || hasRoundStrides
 }
 
@@ -154,7 +154,7 @@ func (s *shape) isCounter(slot int) bool {
 	first := &s.names[0]
 	at := first.numbers[slot]
 	rest := first.stem[at.to:]
-	if at.from > 0 && first.stem[at.from-1] != '/' || strings.Contains(rest, "/") || leadingWord(strings.TrimLeft(rest, joiners)) == "" {
+	if (at.from > 0 && first.stem[at.from-1] != '/') || strings.Contains(rest, "/") || leadingWord(strings.TrimLeft(rest, joiners)) == "" {
 		return false
 	}
 	width := at.to - at.from

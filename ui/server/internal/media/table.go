@@ -160,7 +160,7 @@ func usualWidth(rows []row) (width, n int) {
 	for _, r := range rows {
 		w := len(r.cells)
 		widths[w]++
-		if widths[w] > n || widths[w] == n && w > width {
+		if widths[w] > n || (widths[w] == n && w > width) {
 			width, n = w, widths[w]
 		}
 	}

@@ -127,7 +127,7 @@ func (t *Thumbnails) make(ctx context.Context, file io.ReaderAt, size int64, sid
 // losesInCopy reports whether a thumbnail would lose an image's animation or its Exif rotation.
 func losesInCopy(format string, head []byte) bool {
 	before, _, _ := bytes.Cut(head, []byte("IDAT"))
-	isAnimated := format == "gif" || format == "png" && bytes.Contains(before, []byte("acTL"))
+	isAnimated := format == "gif" || (format == "png" && bytes.Contains(before, []byte("acTL")))
 	mayBeRotated := format == "jpeg" && bytes.Contains(head[:min(len(head), 64)], []byte("Exif"))
 	return isAnimated || mayBeRotated
 }

@@ -42,7 +42,7 @@ func (s *Handlers) List(w http.ResponseWriter, r *http.Request) error {
 	view, caller := s.View(r), handler.CallerOf(r)
 	out := api.Notifications{Subscriptions: []api.Subscription{}}
 	for x := range view.Subscriptions() {
-		if mine := ownSubscription(caller, x); mine || x.Project != "" && !view.HidesProject(x.Project) {
+		if mine := ownSubscription(caller, x); mine || (x.Project != "" && !view.HidesProject(x.Project)) {
 			out.Subscriptions = append(out.Subscriptions, subscription(view, x, mine))
 		}
 	}

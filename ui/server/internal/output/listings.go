@@ -93,7 +93,7 @@ func (all *listings) of(run runs.Ref) (*listing, *grouped) {
 func (all *listings) get(ctx context.Context, from runaccess.Source, run runs.Ref, open, refresh bool) (*grouped, error) {
 	good := func(g *grouped) bool {
 		isComplete := g != nil && !g.partial
-		return isComplete && (!refresh || g.open == open && time.Now().Before(g.until))
+		return isComplete && (!refresh || (g.open == open && time.Now().Before(g.until)))
 	}
 	l, done := all.of(run)
 	if good(done) {

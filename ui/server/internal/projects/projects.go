@@ -145,7 +145,7 @@ func (s *Handlers) Patch(w http.ResponseWriter, r *http.Request, p api.ProjectPa
 // inferGoal takes the direction from the metric's name if a change does not specify one. If the name
 // implies none, the change keeps the current direction or is rejected for lack of one.
 func inferGoal(c *fsm.SetProject, current fsm.Scoring) {
-	if c.Metric == nil && c.Goal == nil || c.Goal != nil && *c.Goal != "" {
+	if (c.Metric == nil && c.Goal == nil) || (c.Goal != nil && *c.Goal != "") {
 		return
 	}
 	if goal := fsm.Goal(metricname.GuessGoal(*cmp.Or(c.Metric, &current.Metric))); goal != "" {
@@ -198,7 +198,7 @@ func projects(view fsm.View, only, user string, now time.Time) []api.Project {
 	by, presenter, expiries := map[string]*summary{}, present.New(view), view.Expiries()
 	readings := view.Readings()
 	for e := range view.Experiments() {
-		if e.Hidden || only != "" && e.Project != only {
+		if e.Hidden || (only != "" && e.Project != only) {
 			continue
 		}
 		p := by[e.Project]

@@ -66,7 +66,7 @@ func parseRules(texts []string) (rules []*printed.Rule, err error) {
 // whether that differs from the current one. A goal that a user chose never changes.
 func ruledGoal(p fsm.Scoring, add, remove []string) (metric string, changes bool) {
 	metric = printed.RuledGoal(fsm.Retag(p.Rules, add, remove))
-	return metric, metric != p.Metric && (p.MetricOfRule || p.Metric == "" && len(add) > 0)
+	return metric, metric != p.Metric && (p.MetricOfRule || (p.Metric == "" && len(add) > 0))
 }
 
 // patchRules adds the rules of a patch to c, with the goal that follows from them. It returns the

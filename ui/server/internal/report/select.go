@@ -91,7 +91,7 @@ func (p *page) selected(b *block) (all []*fsm.Experiment, notes []message.Messag
 	b.query = q
 	hidden := 0
 	for e := range p.View.Experiments() {
-		if _, listed := slices.BinarySearch(b.ids, e.ID); b.ids != nil && !listed || q.Sweep != 0 && e.Batch != q.Sweep {
+		if _, listed := slices.BinarySearch(b.ids, e.ID); (b.ids != nil && !listed) || (q.Sweep != 0 && e.Batch != q.Sweep) {
 			continue
 		}
 		switch {
@@ -190,7 +190,7 @@ func choiceNote(b *block) message.Message {
 func unreported(all []*fsm.Experiment, metric string) message.Message {
 	reported := analysis.Reported(all)
 	for _, e := range analysis.Trainings(all) {
-		if e.Results.Find(metric) != nil || e.Status == fsm.Running || e.Results != nil && len(e.Results.Metrics) >= fsm.MaxMetrics {
+		if e.Results.Find(metric) != nil || e.Status == fsm.Running || (e.Results != nil && len(e.Results.Metrics) >= fsm.MaxMetrics) {
 			return message.Message{}
 		}
 	}

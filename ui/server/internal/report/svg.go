@@ -92,7 +92,7 @@ func epochsOf(s *api.MetricSeries) func(step float64) float64 {
 	var known []point
 	for i := 0; s != nil && i < min(len(s.Steps), len(s.Values)); i++ {
 		p := point{float64(s.Steps[i]), float64(s.Values[i])}
-		if n := len(known); !math.IsNaN(p.y) && (n == 0 || p.y != known[n-1].y && p.x > known[n-1].x) {
+		if n := len(known); !math.IsNaN(p.y) && (n == 0 || (p.y != known[n-1].y && p.x > known[n-1].x)) {
 			known = append(known, p)
 		}
 	}

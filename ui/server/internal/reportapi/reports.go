@@ -59,7 +59,7 @@ func readableReport(v fsm.View, id uint64) (*fsm.Report, error) {
 
 // manages reports whether the caller has full control over a report or a saved view.
 func manages(who handler.Caller, a fsm.Authored) bool {
-	return who.Role.Allows(fsm.Admin) || who.Role.Allows(fsm.Member) && who.User == a.Author
+	return who.Role.Allows(fsm.Admin) || (who.Role.Allows(fsm.Member) && who.User == a.Author)
 }
 
 func reportSummary(v fsm.View, who handler.Caller, x *fsm.Report) api.ReportSummary {
@@ -67,7 +67,7 @@ func reportSummary(v fsm.View, who handler.Caller, x *fsm.Report) api.ReportSumm
 	return api.ReportSummary{
 		ID: x.ID, Title: x.Title, Project: x.Project, Private: project != nil && project.Private, Shared: x.Shared,
 		Author: x.Author, CreatedAt: x.CreatedAt, Revision: x.Revision, EditedBy: x.EditedBy, EditedAt: x.EditedAt, DeletedAt: api.TimeOrNull(x.DeletedAt),
-		MayManage: manages(who, x.Authored), MayEdit: manages(who, x.Authored) || x.Shared && who.Role.Allows(fsm.Member),
+		MayManage: manages(who, x.Authored), MayEdit: manages(who, x.Authored) || (x.Shared && who.Role.Allows(fsm.Member)),
 	}
 }
 

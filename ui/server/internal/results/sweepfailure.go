@@ -20,7 +20,7 @@ func failureOf(presenter *present.Presenter, members []*fsm.Experiment) *api.Swe
 			halted = e
 		}
 		// Those that wait for a retry count too, since their failures may have halted the sweep.
-		failed := e.Status == fsm.Failed || e.Class == fsm.ClassUserError && (e.Status == fsm.Pending || e.Status == fsm.Held)
+		failed := e.Status == fsm.Failed || (e.Class == fsm.ClassUserError && (e.Status == fsm.Pending || e.Status == fsm.Held))
 		if !failed {
 			continue
 		}

@@ -20,7 +20,7 @@ func (s *Handlers) ListSweeps(w http.ResponseWriter, r *http.Request) error {
 	}
 	out, rankings := api.SweepsAnswer{Sweeps: []api.Sweep{}}, analysis.ProjectRankings(presenter.View)
 	for e := range presenter.View.Newest() {
-		isFilteredOut := project != "" && e.Project != project || user != "" && e.User != user
+		isFilteredOut := (project != "" && e.Project != project) || (user != "" && e.User != user)
 		if e.ID != e.Batch || e.Hidden || isFilteredOut {
 			continue
 		}

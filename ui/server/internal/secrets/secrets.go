@@ -35,7 +35,7 @@ func (s *Handlers) List(w http.ResponseWriter, r *http.Request) error {
 	out, view, caller := api.SecretsAnswer{Secrets: []api.Secret{}}, s.View(r), handler.CallerOf(r)
 	holders := s.holders(r.Context(), view)
 	for x := range view.Secrets() {
-		if x.Project != "" && !view.HidesProject(x.Project) || x.User == caller.User {
+		if (x.Project != "" && !view.HidesProject(x.Project)) || x.User == caller.User {
 			out.Secrets = append(out.Secrets, api.Secret{Name: x.Name, User: x.User, Project: x.Project, By: x.By, SetAt: x.At, Machines: holders(x)})
 		}
 	}

@@ -56,7 +56,7 @@ func sameKitEverywhere(v fsm.View, assume bool) bool {
 			codes = append(codes, n.KitCode)
 		}
 	}
-	return len(codes) <= 1 || (assume || codes[0] != "") && len(slices.Compact(codes)) == 1
+	return len(codes) <= 1 || ((assume || codes[0] != "") && len(slices.Compact(codes)) == 1)
 }
 
 // maySubmit rejects a submission if the caller may not read its project or the files that it takes

@@ -85,7 +85,7 @@ func (c *chooser) chooseFinal(ctx context.Context, f fsm.EarlierFile) (fsm.Earli
 	needsResults := f.BestRun || f.BestCheckpoint || f.LastCheckpoint
 	for _, id := range c.View.Candidates(f) {
 		e := c.View.Experiment(id)
-		if !e.Status.Ended() || needsResults && pick.AwaitsResults(c.View, e) {
+		if !e.Status.Ended() || (needsResults && pick.AwaitsResults(c.View, e)) {
 			return f, errTooEarly
 		}
 	}

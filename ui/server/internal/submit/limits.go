@@ -70,7 +70,7 @@ func diskHint(v fsm.View, of fsm.Subject, disk fsm.Disk) message.Message {
 	type run struct{ id, bytes uint64 }
 	var runs []run
 	for e := range v.Experiments() {
-		if !e.HasFiles() || e.User != of.User && e.Project != of.Project {
+		if !e.HasFiles() || (e.User != of.User && e.Project != of.Project) {
 			continue
 		}
 		if bytes := e.DiskBytes + v.Spec(e).CodeBytes; bytes > 0 {

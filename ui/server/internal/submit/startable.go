@@ -39,7 +39,7 @@ func prerequisite(s *fsm.Spec) (q EnvironmentQuery, absent message.Message) {
 		q.Program = strings.TrimSpace(regexp.MustCompile(`^\s*(python[0-9.]*|torchrun) `).FindString(s.Shell))
 	}
 	// Asking the machines about every sh and sleep would slow down those submissions.
-	if _, err := exec.LookPath("/bin/" + q.Program); q.Program == "" || strings.ContainsAny(q.Program, "/{ ") || err == nil && !strings.HasPrefix(q.Program, "python") {
+	if _, err := exec.LookPath("/bin/" + q.Program); q.Program == "" || strings.ContainsAny(q.Program, "/{ ") || (err == nil && !strings.HasPrefix(q.Program, "python")) {
 		return q, absent
 	}
 	return q, message.New("source.no_program", "program", q.Program)

@@ -211,6 +211,8 @@ func (b *builder) usualMetrics(p *present.Presenter) []string {
 		return cmp.Or(rank[x]-rank[y], cmp.Compare(metricname.GuessGoal(x), metricname.GuessGoal(y)), len(x)-len(y))
 	})
 	limit := max(rank[names[0]], ofUnknown)
-	names = slices.DeleteFunc(names, func(name string) bool { return rank[name] > limit || len(all) > 1 && strings.EqualFold(name, "epoch") })
+	names = slices.DeleteFunc(names, func(name string) bool {
+		return rank[name] > limit || (len(all) > 1 && strings.EqualFold(name, "epoch"))
+	})
 	return names[:min(len(names), most)]
 }

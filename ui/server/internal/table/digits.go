@@ -94,7 +94,7 @@ func notationFor(means []float64, deviation, scale float64) notation {
 	noise := 1e-12 * largest / scale
 	for range 2 {
 		tied := len(means) > 1 && math.Abs(means[0]-means[1]) > noise && n.text(means[0]) == n.text(means[1])
-		if tied || deviation > noise && n.text(deviation) == n.text(0) {
+		if tied || (deviation > noise && n.text(deviation) == n.text(0)) {
 			n.digits++
 		}
 	}

@@ -52,7 +52,7 @@ func (b *builder) evaluatedRow(p *present.Presenter, members []int, rowOf map[st
 			return 0, false
 		}
 		g, isAveraged := rowOf[analysis.ListRuns(training)]
-		if !isAveraged || n > 0 && g != row {
+		if !isAveraged || (n > 0 && g != row) {
 			return 0, false
 		}
 		row = g

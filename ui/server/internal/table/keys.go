@@ -78,7 +78,7 @@ func (b *builder) settings(ctx context.Context, source Source, p *present.Presen
 	// A field replaces the setting of that name, which may be a template or absent from some runs.
 	added := false
 	for _, key := range b.out.By {
-		if !slices.Contains(fields(), key) || key != "project" && slices.Contains(b.out.Keys, key) {
+		if !slices.Contains(fields(), key) || (key != "project" && slices.Contains(b.out.Keys, key)) {
 			continue
 		}
 		for i, e := range b.runs {

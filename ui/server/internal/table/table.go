@@ -209,7 +209,7 @@ func (b *builder) classify(p *present.Presenter) {
 		case e.Status != fsm.Completed:
 			outcome = cancelled
 		}
-		empty := e.Results == nil || len(e.Results.Metrics) == 0 || b.out.At == api.AtBest && math.IsNaN(result.Value)
+		empty := e.Results == nil || len(e.Results.Metrics) == 0 || (b.out.At == api.AtBest && math.IsNaN(result.Value))
 		if b.averages(outcome) && empty && !p.IsEvaluation(e) {
 			outcome = noValue
 		}

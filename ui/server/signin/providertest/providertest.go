@@ -98,7 +98,7 @@ func (p *Provider) discovery(w http.ResponseWriter, r *http.Request) {
 
 func (p *Provider) authorize(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
-	if q.Get("client_id") != p.o.ClientID || p.o.Redirect != "" && q.Get("redirect_uri") != p.o.Redirect {
+	if q.Get("client_id") != p.o.ClientID || (p.o.Redirect != "" && q.Get("redirect_uri") != p.o.Redirect) {
 		http.Error(w, "unknown client or redirect URI", http.StatusBadRequest)
 		return
 	}

@@ -185,7 +185,7 @@ func (r *Reader) assignNames() {
 				name = labels[id.run] + "/" + name
 			}
 		}
-		s.name, r.stale = name, r.stale || s.count > 0 && name != s.name
+		s.name, r.stale = name, r.stale || (s.count > 0 && name != s.name)
 	}
 	r.added = false
 }

@@ -67,7 +67,7 @@ func printDiskParts(ios *term.IO, limits []api.Limit) error {
 	var t *term.Table
 	for _, l := range limits {
 		d := l.DiskParts
-		if l.User == "" || d.Code <= fsm.SmallCode && d.Environments+d.Datasets == 0 {
+		if l.User == "" || (d.Code <= fsm.SmallCode && d.Environments+d.Datasets == 0) {
 			continue
 		}
 		if t == nil {

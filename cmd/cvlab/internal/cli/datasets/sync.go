@@ -204,7 +204,7 @@ func finishCopies(ctx context.Context, ios *term.IO, c *client.Client, d api.Dat
 	now := copiesOf(v, machines, want)
 	bars := term.NewProgress(ios.Stderr)
 	defer bars.Clear()
-	for idle := 0; !noWait && (len(now.copying) > 0 || len(now.offline) > 0 && idle < offlinePolls); {
+	for idle := 0; !noWait && (len(now.copying) > 0 || (len(now.offline) > 0 && idle < offlinePolls)); {
 		bars.Update(now.tasks()...)
 		select {
 		case <-ctx.Done():

@@ -102,7 +102,7 @@ func describeRestart(ctx context.Context, c *client.Client, e api.Unsaved) (rest
 		if runs.Bookkeeping(f.Path) || (runs.File{Input: f.Input, Modified: f.ModifiedAt}).LooksSupplied() {
 			continue
 		}
-		wrote = wrote || f.Kind == "other" && f.Path != "config.json" && !strings.Contains(f.Path, "__pycache__/")
+		wrote = wrote || (f.Kind == "other" && f.Path != "config.json" && !strings.Contains(f.Path, "__pycache__/"))
 		if f.Kind == "checkpoint" && f.ModifiedAt.After(newest.ModifiedAt) {
 			newest = f
 		}

@@ -267,7 +267,7 @@ func (b *board) act(key string) term.Reaction {
 	switch {
 	case b.selected == 0 || b.pane == gpuPane:
 		return term.Redraw
-	case sweep != 0 && (key == term.KeyRight || key == term.KeyEnter && row.Folded()):
+	case sweep != 0 && (key == term.KeyRight || (key == term.KeyEnter && row.Folded())):
 		b.unfolded[sweep] = true
 	case sweep != 0 && key == term.KeyLeft:
 		delete(b.unfolded, sweep)

@@ -84,7 +84,7 @@ func upgrade(ctx context.Context, env *cli.Env, path string, dryRun bool) error 
 		return errors.New("a voter is offline, so restarting another one would lose quorum; no machine was upgraded\nRetry when it is back online, or remove it")
 	}
 	for i, x := range plan {
-		if x.do != stepReplace && x.do != stepHand || x.of.Node == "" {
+		if (x.do != stepReplace && x.do != stepHand) || x.of.Node == "" {
 			continue
 		}
 		if plan[i].of, err = c.TakeProgram(ctx, x.node.ID, api.ProgramStep{Program: program}); err != nil {

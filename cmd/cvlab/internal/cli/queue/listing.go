@@ -45,7 +45,7 @@ func (l lister) fetch(ctx context.Context) (listing, error) {
 	if err != nil {
 		return listing{}, err
 	}
-	if q.Since != "" && page.Since == nil || q.Until != "" && page.Until == nil {
+	if (q.Since != "" && page.Since == nil) || (q.Until != "" && page.Until == nil) {
 		return listing{}, fmt.Errorf("%s runs an older cvlab that does not support --since and --until\nUpgrade it, or choose another machine with --server", l.client.URL())
 	}
 	rows := display.Unfold(page.Experiments)

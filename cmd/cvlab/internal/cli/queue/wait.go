@@ -216,7 +216,7 @@ func (a *waitState) look() error {
 		}
 		a.told[id] = true
 	}
-	if ended == len(a.order) || a.flags.any && ended > 0 {
+	if ended == len(a.order) || (a.flags.any && ended > 0) {
 		return errEnough
 	}
 	return nil

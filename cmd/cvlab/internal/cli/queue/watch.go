@@ -73,7 +73,7 @@ func (w *watcher) log(ctx context.Context, ios *term.IO, ticks <-chan time.Time)
 		switch {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
-		case apply == nil && (printed == "" || rejected && rejection.Status/100 == 4):
+		case apply == nil && (printed == "" || (rejected && rejection.Status/100 == 4)):
 			return err
 		case err != nil && !warned:
 			fmt.Fprintf(ios.Stderr, "warning: the list is not current: %s\n", term.PlainLines(err.Error()))

@@ -129,7 +129,7 @@ func resultRows(d api.Diff, terminal bool, others int) (rows []api.DiffValue, no
 		}
 	}
 	switch empty := others+len(rows) == 0; {
-	case d.Best == nil || empty && d.Best.A == d.Best.B:
+	case d.Best == nil || (empty && d.Best.A == d.Best.B):
 	case terminal || empty:
 		rows = slices.Insert(rows, 0, *d.Best)
 	default:

@@ -141,7 +141,7 @@ func listFiles(ctx context.Context, ios *term.IO, c *client.Client, q client.Fil
 		all.Symlinks = symlinks
 		all.DirLinks = dirLinks
 		q.Cursor = page.Next
-		if q.Cursor == "" || !ios.JSON && len(all.Files) >= filesShown {
+		if q.Cursor == "" || (!ios.JSON && len(all.Files) >= filesShown) {
 			break
 		}
 	}

@@ -68,7 +68,7 @@ func isListOrFilter(word string) bool { return strings.Contains(word, ",") || cl
 func splitGetArgs(args []string, hasSelector bool) (a getArgs, several bool) {
 	for len(args) > 0 && a.suffix == "" {
 		end := strings.IndexAny(args[0]+"/", ":/")
-		if end == 0 || cli.IsName(args[0][:end]) || end < len(args[0]) && len(a.runs) > 0 {
+		if end == 0 || cli.IsName(args[0][:end]) || (end < len(args[0]) && len(a.runs) > 0) {
 			break
 		}
 		a.runs = append(a.runs, args[0][:end])
@@ -77,7 +77,7 @@ func splitGetArgs(args []string, hasSelector bool) (a getArgs, several bool) {
 	}
 	a.path = args
 	isList := len(a.runs) > 0 && strings.ContainsAny(a.runs[0], ",-")
-	return a, hasSelector || isList || len(a.runs) > 1 && len(a.runs)+len(a.path) > 2
+	return a, hasSelector || isList || (len(a.runs) > 1 && len(a.runs)+len(a.path) > 2)
 }
 
 // takeRuns sets the runs to a list of names or a filter, which may end in :best or :last.

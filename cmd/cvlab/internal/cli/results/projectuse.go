@@ -98,7 +98,7 @@ func directoryProject(ios *term.IO) (string, error) {
 // withDirectoryProject completes the arguments of "project show" and "project set". The older
 // "projects" lists all projects without a name.
 func withDirectoryProject(ios *term.IO, cmd *cobra.Command, args []string) ([]string, error) {
-	if len(args) > 0 || cmd.Name() != "show" && cmd.Name() != "set" {
+	if len(args) > 0 || (cmd.Name() != "show" && cmd.Name() != "set") {
 		return args, nil
 	}
 	project, err := directoryProject(ios)

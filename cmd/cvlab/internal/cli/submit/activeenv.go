@@ -133,7 +133,7 @@ func runsHere(ctx context.Context, env *cli.Env, c *client.Client, r api.AddRequ
 			return false
 		}
 	}
-	if want.Kind == fsm.DeviceCPU || want.Kind == fsm.DeviceAuto && !slices.ContainsFunc(devices, func(d api.Device) bool { return len(d.GPUs) > 0 }) {
+	if want.Kind == fsm.DeviceCPU || (want.Kind == fsm.DeviceAuto && !slices.ContainsFunc(devices, func(d api.Device) bool { return len(d.GPUs) > 0 })) {
 		return d.CPUSlots > 0
 	}
 	fitting := 0

@@ -35,7 +35,7 @@ func TestConfigFilesAsEditorsSaveThem(t *testing.T) {
 		if err != nil {
 			said.WriteString(err.Error())
 		}
-		if text != c.text || !strings.Contains(said.String(), c.said) || c.said == "" && said.Len() > 0 {
+		if text != c.text || !strings.Contains(said.String(), c.said) || (c.said == "" && said.Len() > 0) {
 			t.Errorf("%s: %q, said %q; want %q, %q", c.name, text, said.String(), c.text, c.said)
 		}
 	}

@@ -21,7 +21,7 @@ import (
 // useDefault selects the user's default environment for the project, unless the submission names
 // one. It takes precedence over the active environments, which on a laptop cannot be copied.
 func useDefault(ctx context.Context, c *client.Client, r *api.AddRequest, h *submittedCommand, code string) error {
-	if h.spec == nil || h.environment+r.Environment+h.spec.Image+h.programEnvironment() != "" || h.kit && code == "" {
+	if h.spec == nil || h.environment+r.Environment+h.spec.Image+h.programEnvironment() != "" || (h.kit && code == "") {
 		return nil
 	}
 	if len(activeEnvironments()) == 0 && code == "" {

@@ -204,7 +204,7 @@ func awaitSession(ctx context.Context, ios *term.IO, c *client.Client, id uint64
 	for since := time.Now(); ; {
 		conn, err := c.SSH(ctx, id, rank)
 		refusal, refused := errors.AsType[*api.Error](err)
-		temporary := refused && passes(refusal) || waited && errors.Is(err, api.ErrUnreachable)
+		temporary := (refused && passes(refusal)) || (waited && errors.Is(err, api.ErrUnreachable))
 		if !temporary {
 			return conn, err
 		}

@@ -80,7 +80,7 @@ func isScriptText(text string) bool {
 		_, err := exec.LookPath(words[0])
 		known := regexp.MustCompile(`^(cd|set|export|source|\.|for|if|while|echo|module|conda|srun|torchrun|python[0-9.]*|\./.+|[A-Z_][A-Z0-9_]*=.*)$`)
 		isCommand := err == nil || known.MatchString(words[0])
-		return isCommand && (len(words) == 1 || words[1] != ":" && words[1] != "=")
+		return isCommand && (len(words) == 1 || (words[1] != ":" && words[1] != "="))
 	}
 	return false
 }
@@ -132,7 +132,7 @@ func shellScripts(r *api.AddRequest, h submittedCommand) []string {
 		text := spec.UnixText(head(file, maxScript))
 		first, _, _ := strings.Cut(text, "\n")
 		shebang, is := strings.CutPrefix(first, "#!")
-		runsInShell := is && isShell(interpreter(shebang)) || i > 0 && isShell(words[i-1])
+		runsInShell := (is && isShell(interpreter(shebang))) || (i > 0 && isShell(words[i-1]))
 		hasShellSuffix := slices.Contains([]string{".sh", ".bash", ".sbatch", ".slurm"}, filepath.Ext(file))
 		if runsInShell || hasShellSuffix || strings.EqualFold(file, "Makefile") {
 			texts, words = append(texts, text), append(words, shellWords(text)...)

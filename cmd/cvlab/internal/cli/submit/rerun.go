@@ -191,7 +191,7 @@ func (o *original) currentUpload(ctx context.Context) (upload, error) {
 // that a new submission would use if the user has activated another one, and otherwise the original's.
 func (o *original) currentEnvironments(ctx context.Context, q *api.AddRequest, code string) []string {
 	h, r, old := o.command, o.request, o.snapshots()
-	if o.Spec.Image != "" || len(old) == 0 && o.Spec.Environment != "" { // it uses what the machines have
+	if o.Spec.Image != "" || (len(old) == 0 && o.Spec.Environment != "") { // it uses what the machines have
 		return nil
 	}
 	if _, err := o.env.LocalNode(ctx, o.c); err != nil {

@@ -55,7 +55,7 @@ run, and a copy of its files if it is yours. Other flags override its options.`,
 				}
 				return attach(cmd.Context(), env, id, false)
 			}
-			if dash := cmd.ArgsLenAtDash(); dash > 0 || dash < 0 && len(args) > 0 {
+			if dash := cmd.ArgsLenAtDash(); dash > 0 || (dash < 0 && len(args) > 0) {
 				return cli.UsageError(cmd, "Expected one run ID, or -- followed by a command")
 			}
 			return newShell(cmd.Context(), env, f, like, args)

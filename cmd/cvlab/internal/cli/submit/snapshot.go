@@ -24,7 +24,7 @@ const noSnapshotUsage = "do not snapshot the Python environment; use what each m
 // useInPlace reports the innermost environment of a request, unless a snapshot covers it.
 func (p *report) useInPlace(r api.AddRequest, covered []string) {
 	switch n := len(r.ActiveEnvironments); {
-	case r.Environment == fsm.EnvironmentNone || r.Environment != "" && slices.Contains(covered, r.Environment):
+	case r.Environment == fsm.EnvironmentNone || (r.Environment != "" && slices.Contains(covered, r.Environment)):
 	case strings.Contains(r.Environment, ":"):
 		p.use("environment %s", r.Environment)
 	case r.Environment != "":
@@ -88,7 +88,7 @@ func activatedBy(words []string) []string {
 		}
 		dir := environmentOf(expandHome(word))
 		isActivation := word == "activate" && i > 0 && slices.Contains([]string{"conda", "mamba", "source", "."}, words[i-1])
-		byConda := isCondaBase(dir) && dir != "" || isActivation
+		byConda := (isCondaBase(dir) && dir != "") || isActivation
 		if !byConda {
 			dirs = append(dirs, dir)
 			continue

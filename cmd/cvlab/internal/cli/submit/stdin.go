@@ -31,7 +31,7 @@ func addStdin(ctx context.Context, ios *term.IO, r *api.AddRequest) error {
 	}
 	offset, size := filePosition(ios.Stdin)
 	reads, explicit := readsProgram(r.Command)
-	if !reads || offset > 0 && !explicit {
+	if !reads || (offset > 0 && !explicit) {
 		if offset == 0 && size > 0 {
 			fmt.Fprintln(ios.Stderr, "note: standard input is not passed to this command. To redirect a file: cvlab run -- sh -c 'COMMAND < FILE'")
 		}
@@ -87,7 +87,7 @@ func readsProgram(command []string) (reads, explicit bool) {
 		short := len(arg) > 1 && (arg[0] == '-' || arg[0] == '+') && arg[1] != '-'
 		hasShellOption := shell && short && strings.Contains(arg, "s")
 		isOperand := !short && !strings.HasPrefix(arg, "--")
-		namesProgram := strings.Contains(arg, "c") || !shell && strings.ContainsAny(arg, "me")
+		namesProgram := strings.Contains(arg, "c") || (!shell && strings.ContainsAny(arg, "me"))
 		switch {
 		case arg == "-" || arg == "/dev/stdin" || hasShellOption:
 			return true, true

@@ -113,7 +113,7 @@ func place(ctx context.Context, env *cli.Env, c *client.Client, p *report, f *su
 	u.data = newDataSearch(ctx, env, c, request)
 	var shipped *ship.Snapshot
 	// The server checks and completes a config by the kit that will read it, also for a preview.
-	if !f.dryRun || at.kit && code != "" {
+	if !f.dryRun || (at.kit && code != "") {
 		if request.Code, shipped, err = shipDir(ctx, p, c, u); err != nil {
 			return added, "", err
 		}
@@ -217,7 +217,7 @@ func missingDashes(args []string) error {
 		return nil
 	}
 	_, err := exec.LookPath(args[0])
-	if err != nil && !cmdline.IsScript(args[0]) && !slices.ContainsFunc(args[1:], cmdline.IsScript) || cmdline.IsConfig(args[0]) {
+	if (err != nil && !cmdline.IsScript(args[0]) && !slices.ContainsFunc(args[1:], cmdline.IsScript)) || cmdline.IsConfig(args[0]) {
 		return nil
 	}
 	words := []string{"cvlab"}

@@ -128,7 +128,7 @@ func codeDir(f *submitFlags, h submittedCommand) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("get the working directory: %w", err)
 	}
-	if home, err := os.UserHomeDir(); err == nil && filepath.Clean(home) == dir || dir == "/" {
+	if home, err := os.UserHomeDir(); (err == nil && filepath.Clean(home) == dir) || dir == "/" {
 		return "", exitcode.Usagef("%s is in %s, which would be uploaded in full. Move it to its own directory, or use its absolute path: %s", file, dir, filepath.Join(dir, file))
 	}
 	return ".", nil

@@ -137,7 +137,7 @@ func (u upload) widest(ctx context.Context) (ship.Tree, bool) {
 		root, ok := strings.CutSuffix(ship.Resolve(u.dir), filepath.FromSlash("/"+start))
 		return u.tree(root, start), ok && !ship.TooBroad(root)
 	}
-	if u.fixed || len(u.command.words) == 0 && u.dir == "" {
+	if u.fixed || (len(u.command.words) == 0 && u.dir == "") {
 		return ship.Tree{}, false
 	}
 	cwd := ship.Resolve(".")

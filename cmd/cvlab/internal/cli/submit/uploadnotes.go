@@ -93,7 +93,7 @@ func (u upload) absolutePaths(origin pathref.Origin) (moved, kept []string) {
 		}
 	}
 	for _, file := range u.command.scripts() {
-		if cmdline.IsScript(file) && (filepath.IsAbs(file) && !slices.Contains(moved, file) || len(origin.Roots) == 0) {
+		if cmdline.IsScript(file) && ((filepath.IsAbs(file) && !slices.Contains(moved, file)) || len(origin.Roots) == 0) {
 			kept = append(kept, file)
 		}
 	}

@@ -53,7 +53,7 @@ func isCredential(name, value string) bool {
 	if matches("*_PROXY", name) { // its address may omit the scheme
 		return strings.Contains(value, "@")
 	}
-	return credential.IsVariable(name, value) || credential.IsName(name) && len(value) >= credential.LeastMasked && !filepath.IsAbs(value)
+	return credential.IsVariable(name, value) || (credential.IsName(name) && len(value) >= credential.LeastMasked && !filepath.IsAbs(value))
 }
 
 // caller is the terminal from which a submission is made.
@@ -160,7 +160,7 @@ func (t *caller) exportable(offered map[string]string, image bool) (exported map
 		value, foreign := offered[name], image || !t.onMachine()
 		size := len(name) + len(value) + 2
 		switch {
-		case matches(tiedVariables, name) || !identifier.MatchString(name) || foreign && matches("PATH", name):
+		case matches(tiedVariables, name) || !identifier.MatchString(name) || (foreign && matches("PATH", name)):
 		case isCredential(name, value) || !utf8.ValidString(value) || size > room, foreign && value == t.variables[name] && isLocalPath(value):
 			withheld = append(withheld, name)
 		case name == "PATH": // the run activates its environments itself

@@ -65,7 +65,7 @@ func TestPassVariables(t *testing.T) {
 		if diff := cmp.Diff(c.want, c.request.Exported, cmpopts.EquateEmpty()); diff != "" {
 			t.Errorf("%s (-want +exported):\n%s", name, diff)
 		}
-		if !strings.Contains(out.String(), c.warning) || c.warning == "" && out.Len() > 0 {
+		if !strings.Contains(out.String(), c.warning) || (c.warning == "" && out.Len() > 0) {
 			t.Errorf("%s: printed %q, want %q", name, &out, c.warning)
 		}
 	}

@@ -33,7 +33,7 @@ func TestWarnOfDocker(t *testing.T) {
 		}
 		var out strings.Builder
 		warnOfDocker(&term.IO{Stderr: &out}, submittedCommand{words: []string{"bash", "train.sh"}})
-		if got := out.String(); (got == "") != (want == "") || want != "" && !strings.Contains(got, "`"+want+"`") {
+		if got := out.String(); (got == "") != (want == "") || (want != "" && !strings.Contains(got, "`"+want+"`")) {
 			t.Errorf("%q: got %q, want a warning about %q", script, got, want)
 		}
 	}

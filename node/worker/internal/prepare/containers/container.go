@@ -71,7 +71,7 @@ func (h *Hook) contain(ctx context.Context, o hook.Request) (hook.Result, error)
 	login := h.accounts.LoginOf(ctx, o.Person)
 	plan := &container.Plan{
 		Image: o.Spec.Image, Name: "cvlab-" + job.Token + "-" + strings.ToLower(rand.Text()[:8]), Dir: job.Dir,
-		Shell:    o.Spec.Shell != "" || o.Spec.Interactive && slices.Index(o.Spec.Command, "bash") == 0,
+		Shell:    o.Spec.Shell != "" || (o.Spec.Interactive && slices.Index(o.Spec.Command, "bash") == 0),
 		Terminal: job.Terminal != nil, GPUs: job.GPUs, Silent: h.Silent(ctx),
 	}
 	host := splitEnvironment(plan, env, login, o.OwnVariables())

@@ -44,7 +44,7 @@ func (v *provision) open(ctx context.Context, in fsm.Input, earlier []*dataset) 
 			d.source = filepath.Join(d.root, name)
 			return d, nil
 		}
-	case d.reachable || subpath.Within(d.source, d.root) && v.mayRead(d.source):
+	case d.reachable || (subpath.Within(d.source, d.root) && v.mayRead(d.source)):
 		return d, nil
 	default:
 		return nil, d.unreadable(d.root)
@@ -128,7 +128,7 @@ func (v *provision) originalPath(ctx context.Context, d *dataset) (target string
 	taken := true
 	_ = v.o.Job.Account.Try(func() error { // after an error the path counts as taken
 		target = layout.RealPath(d.original)
-		isSource := d.lease.Original && target == d.root || localdata.Shared(target) && localdata.HasMark(target, d.mark)
+		isSource := (d.lease.Original && target == d.root) || (localdata.Shared(target) && localdata.HasMark(target, d.mark))
 		taken = !isSource && hasFiles(target)
 		return nil
 	})
@@ -199,7 +199,7 @@ func (t *tree) mounts(source, target string) []executor.Mount {
 
 // isAt reports whether the job finds the dataset at a real path through its anchor.
 func (d *dataset) isAt(dir string) bool {
-	return dir == d.linkTarget() || d.anchor == d.root && dir == d.source
+	return dir == d.linkTarget() || (d.anchor == d.root && dir == d.source)
 }
 
 func (d *dataset) notHere(err error) error {

@@ -143,7 +143,7 @@ func (v *provision) listCached(d *dataset) (entries []cached, _ error) {
 		if err == nil {
 			info, err = e.Info()
 		}
-		if err != nil || d.layer == nil && !d.reachable && !readableBy(info, v.o.Job.Account) {
+		if err != nil || (d.layer == nil && !d.reachable && !readableBy(info, v.o.Job.Account)) {
 			return d.unreadable(filepath.Join(d.root, name))
 		}
 		below, _ := filepath.Rel(hub.From, name) // both are relative

@@ -68,7 +68,7 @@ func (h *Hook) activate(o hook.Request, res *hook.Result, copies snapshots) (ste
 	}
 	// conda activates its base by itself, so that is no reason to skip the machine's default.
 	chosen := slices.ContainsFunc(stack, func(e pythonEnvironment) bool { return !e.base })
-	if _, has := h.named[DefaultEnvironment]; s.Environment != "" || has && !chosen {
+	if _, has := h.named[DefaultEnvironment]; s.Environment != "" || (has && !chosen) {
 		e, err := h.findEnvironment(cmp.Or(s.Environment, DefaultEnvironment), env, copies)
 		if err != nil {
 			return "", err

@@ -32,7 +32,7 @@ func offerConda(env map[string]string, copied string) {
 		places = append([]string{prefix, filepath.Dir(filepath.Dir(prefix)), creatorOf(prefix)}, places...)
 	}
 	for _, root := range append([]string{copied}, places...) {
-		if _, err := os.Stat(filepath.Join(root, "etc/profile.d/conda.sh")); err != nil && root != copied || !filepath.IsAbs(root) {
+		if _, err := os.Stat(filepath.Join(root, "etc/profile.d/conda.sh")); (err != nil && root != copied) || !filepath.IsAbs(root) {
 			continue
 		}
 		env["CONDA_EXE"] = filepath.Join(root, "bin/conda")

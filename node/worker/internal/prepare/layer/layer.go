@@ -214,5 +214,5 @@ func (l *Layer) Hides(name string) bool {
 		return false
 	}
 	info, err := os.Lstat(filepath.Join(l.Parts[0].Patch, name))
-	return errors.Is(err, unix.ENOTDIR) || err == nil && info.Mode()&fs.ModeCharDevice != 0
+	return errors.Is(err, unix.ENOTDIR) || (err == nil && info.Mode()&fs.ModeCharDevice != 0)
 }

@@ -163,7 +163,7 @@ func TestChangeTimesFollowModificationTimes(t *testing.T) {
 		info, err := run.Lstat(name)
 		must(t, err)
 		_, changed := runs.Identity(info)
-		if changed < last || changed == last && i < checkpoints {
+		if changed < last || (changed == last && i < checkpoints) {
 			t.Errorf("%s changed at %d, and an older file at %d", name, changed, last)
 		}
 		last = changed

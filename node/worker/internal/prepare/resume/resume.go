@@ -107,7 +107,7 @@ func (h *Hook) origins(ctx context.Context, o hook.Request, x *inherited) (list 
 	}
 	for _, k := range v.LineageCheckpoints(o.Experiment.ID) {
 		from := v.Attempt(k.Token)
-		abandoned := from.Abandoned || x.fromFurthest() && x.furthest.Less(k.Token)
+		abandoned := from.Abandoned || (x.fromFurthest() && x.furthest.Less(k.Token))
 		isAllowed := must == nil || *must == fsm.Resumed{Token: k.Token, Seq: k.Seq}
 		if k.Token.Less(token) && from.Rejected.IsZero() && !abandoned && isAllowed {
 			list = append(list, k)
