@@ -82,7 +82,11 @@ func (ad *admission) join(ctx context.Context, j Joining) error {
 			ErrNotAdmitted, j.Peer)
 	}
 	err = ad.file.Update(func(f *membership.ClusterFile) {
-		f.Phase, f.ID, f.Name, f.Epoch, f.GossipKeys = membership.PhaseJoined, a.ID, a.Name, a.Epoch, a.GossipKeys
+		f.Phase = membership.PhaseJoined
+		f.ID = a.ID
+		f.Name = a.Name
+		f.Epoch = a.Epoch
+		f.GossipKeys = a.GossipKeys
 		f.Peers = membership.Without(a.Peers, ad.id)
 	})
 	if err != nil {

@@ -43,7 +43,8 @@ func (re *reachability) BlockedPort() *BlockedPort { return re.shut.get() }
 // can reach it. Its outgoing requests pass a firewall that blocks all incoming connections.
 func (re *reachability) askWhetherReached(ctx context.Context) error {
 	for {
-		news, pause := re.leader.Changed(), discovery.Leaderless*re.tuning.Heartbeat
+		news := re.leader.Changed()
+		pause := discovery.Leaderless * re.tuning.Heartbeat
 		missing := re.leader.Missing(time.Now())
 		switch {
 		case missing == 0:
@@ -56,7 +57,8 @@ func (re *reachability) askWhetherReached(ctx context.Context) error {
 		}
 		var again <-chan time.Time
 		if missing > 0 {
-			again, news = time.After(pause), nil
+			again = time.After(pause)
+			news = nil
 		}
 		select {
 		case <-ctx.Done():

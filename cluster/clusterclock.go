@@ -61,7 +61,8 @@ func (c *clusterClock) compareClocks(ctx context.Context) {
 	limit := time.NewTimer(clockWait)
 	defer limit.Stop()
 	for {
-		clocks, members := c.clocks.News(), c.gossip.News()
+		clocks := c.clocks.News()
+		members := c.gossip.News()
 		if c.knowsClocks() {
 			break
 		}
@@ -124,7 +125,8 @@ func (c *clusterClock) keepClock(ctx context.Context, commit func(context.Contex
 	defer tick.Stop()
 	var since time.Time
 	for {
-		now, r := time.Now(), c.readClocks()
+		now := time.Now()
+		r := c.readClocks()
 		switch {
 		case !r.Certain || !c.state.View().DatedAhead(r.Now):
 			since = time.Time{}
@@ -152,7 +154,8 @@ type WrongClock struct {
 
 // WrongClocks returns the wrong clocks among the live members, keyed by node ID.
 func (c *clusterClock) WrongClocks() map[string]WrongClock {
-	r, wrong := c.readClocks(), map[string]WrongClock{}
+	r := c.readClocks()
+	wrong := map[string]WrongClock{}
 	for n := range c.state.View().Nodes() {
 		key := n.ID
 		if n.ID == c.id {

@@ -65,7 +65,8 @@ func (d *diagnosis) diskNote(ids []string) message.Message {
 // OutOfSpace explains that new experiments are rejected because too many voters have a full disk, and
 // names the machines. It returns the zero Message if enough voters have space.
 func (d *diagnosis) OutOfSpace() message.Message {
-	all, short := d.raft.Voters(), 0
+	all := d.raft.Voters()
+	short := 0
 	for _, id := range all {
 		if d.diskOf(id) == raftlog.DiskFull {
 			short++

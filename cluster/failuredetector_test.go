@@ -16,7 +16,8 @@ func TestASuccessorWithAShorterLogLetsTheOtherVoterStand(t *testing.T) {
 	t.Parallel()
 	leader, followers := votingLab(t, func(tuning *Tuning) {
 		calm(tuning)
-		tuning.SlowDisk, tuning.SuccessionStep = time.Hour, 2*time.Second
+		tuning.SlowDisk = time.Hour
+		tuning.SuccessionStep = 2 * time.Second
 	})
 	// Voters stand in the order of their IDs.
 	if followers[0].member.ID() > followers[1].member.ID() {
@@ -41,7 +42,8 @@ func TestASuccessorWithAShorterLogLetsTheOtherVoterStand(t *testing.T) {
 func TestAVoteRequestReachesAVoterThatWasRestarted(t *testing.T) {
 	t.Parallel()
 	_, followers := votingLab(t, steady)
-	from, to := followers[0].probe(), followers[1]
+	from := followers[0].probe()
+	to := followers[1]
 	id, addr := to.server()
 	ask := func() {
 		t.Helper()

@@ -61,7 +61,8 @@ func (g *groupCommit) submit(ctx context.Context, s *fsm.Grouped) (fsm.Result, e
 	if g.open == nil || len(g.open.entries) == fsm.MaxGroup {
 		g.open = &waitingGroup{done: make(chan struct{})}
 	}
-	group, position := g.open, len(g.open.entries)
+	group := g.open
+	position := len(g.open.entries)
 	group.entries = append(group.entries, s)
 	g.mu.Unlock()
 	if position == 0 {
@@ -107,7 +108,8 @@ func (g *groupCommit) send(ctx context.Context, group *waitingGroup) {
 	}
 	all, err := g.commit(context.WithoutCancel(ctx), fsm.Entry{Command: c})
 	// The entire group, e.g. after a state rollback.
-	group.results, group.err = all.Group, err
+	group.results = all.Group
+	group.err = err
 	if err == nil && all.Refused() {
 		group.results = slices.Repeat([]fsm.Result{all}, len(group.entries))
 	}

@@ -30,7 +30,9 @@ func TestSubmissionsThatWaitShareAnEntry(t *testing.T) {
 		gone, leave := context.WithCancel(t.Context())
 		var callers sync.WaitGroup
 		for i := range 5 {
-			ctx, key, first := t.Context(), fmt.Sprint("k", i), i == 1
+			ctx := t.Context()
+			key := fmt.Sprint("k", i)
+			first := i == 1
 			if first || i == 2 {
 				ctx = gone
 			}
@@ -96,7 +98,8 @@ func TestGroupsSurviveTheDeathOfTheLeader(t *testing.T) {
 	leader, others := leaderOf(t, all)
 	const clients, each = 24, 12
 	var mu sync.Mutex
-	made, entries := map[uint64]string{}, map[uint64]bool{}
+	made := map[uint64]string{}
+	entries := map[uint64]bool{}
 	half := make(chan struct{})
 	var callers sync.WaitGroup
 	for c := range clients {

@@ -131,9 +131,11 @@ func (b *outbox) reportHealth(ctx context.Context) error {
 				due = time.After(restReport * b.tuning.Balance)
 			}
 		case <-changed: // more may follow, so report a little later
-			changed, due = nil, time.After(b.tuning.Balance)
+			changed = nil
+			due = time.After(b.tuning.Balance)
 		case <-due:
-			changed, due = b.state.Changed(), time.After(restReport*b.tuning.Balance)
+			changed = b.state.Changed()
+			due = time.After(restReport * b.tuning.Balance)
 			b.send(leader, b.report(membership.KindReport, nil))
 		case <-news:
 		}

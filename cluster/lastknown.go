@@ -26,7 +26,8 @@ func (f *freshnessTracker) noteKnown(ctx context.Context) error {
 		changed := f.replica.State.Changed()
 		_, turned := f.Freshness()
 		if index := f.note(); index != noted && sync == nil {
-			noted, sync = index, time.After(knownSync)
+			noted = index
+			sync = time.After(knownSync)
 		}
 		select {
 		case <-ctx.Done():
@@ -46,7 +47,8 @@ func (f *freshnessTracker) noteKnown(ctx context.Context) error {
 
 // note records the applied index and returns it.
 func (f *freshnessTracker) note() uint64 {
-	v, at := f.replica.State.View(), f.clock.Now()
+	v := f.replica.State.View()
+	at := f.clock.Now()
 	switch fresh, _ := f.Freshness(); {
 	case v.Index() == 0:
 		return 0

@@ -64,7 +64,8 @@ func (l *life) isStopping() bool {
 // never run must be closed with Close.
 func Open(ctx context.Context, o Options) (_ *Member, err error) {
 	o.Tuning = o.Tuning.withDefaults()
-	log, id := o.Logger.With("component", "cluster"), o.Identity.ID()
+	log := o.Logger.With("component", "cluster")
+	id := o.Identity.ID()
 	file, err := recovery.OpenFile(o.Dir)
 	if err != nil {
 		return nil, err
@@ -170,7 +171,9 @@ func (m *Member) openRaft() error {
 	}
 	m.fresh.since(m.raft.Log.Last.Get().AsOf())
 	return m.file.Update(func(f *membership.ClusterFile) {
-		f.Phase, f.Node, f.Mesh = membership.PhaseMember, m.id, m.location.MeshAddr()
+		f.Phase = membership.PhaseMember
+		f.Node = m.id
+		f.Mesh = m.location.MeshAddr()
 	})
 }
 

@@ -49,10 +49,13 @@ type parts struct {
 // newParts constructs the components in dependency order: each one receives only components that
 // were constructed before it. It starts nothing, and does not open the log.
 func newParts(o Options, log *slog.Logger, file *membership.FileStore, gossip *membership.Gossip, space *raftlog.Space) parts {
-	id, t := o.Identity.ID(), o.Tuning
+	id := o.Identity.ID()
+	t := o.Tuning
 
 	// Signals that higher components set and lower ones read.
-	life, fresh, stall := &life{stopping: make(chan struct{})}, newFreshness(), newStall()
+	life := &life{stopping: make(chan struct{})}
+	fresh := newFreshness()
+	stall := newStall()
 	epochChecked := make(chan struct{})
 
 	// Consensus, and the addresses that it needs.
@@ -76,7 +79,9 @@ func newParts(o Options, log *slog.Logger, file *membership.FileStore, gossip *m
 		id: id, log: log, tuning: t, gossip: gossip, state: state, raft: node, leader: leader, health: o.Health,
 		start: uint64(clock.clocks.Wall().UnixNano()), wake: make(chan struct{}, 1),
 	}
-	gossip.Self, gossip.Clocks, gossip.Outlive = id, clock.clocks, out.outlive
+	gossip.Self = id
+	gossip.Clocks = clock.clocks
+	gossip.Outlive = out.outlive
 	contacts := &discovery.Contacts{
 		ID: id, Log: log, Heartbeat: t.Heartbeat, RPC: t.RPC, Rejoin: t.Rejoin, Mesh: o.Mesh, Gossip: gossip, Peers: o.Peers,
 		File: file, State: state, IsFresh: fresh.isFresh, Leader: leader, Locator: location,

@@ -23,7 +23,10 @@ func poweredMachine(t *testing.T) (*powerloss.TestDisk, *machine) {
 func boots(t *testing.T, dir string) error {
 	m := newMachine(t, "powered")
 	m.dir = dir
-	err := m.open(func(o *Options) { o.Found, o.Logger = &Founding{Name: "lab"}, slog.New(slog.DiscardHandler) })
+	err := m.open(func(o *Options) {
+		o.Found = &Founding{Name: "lab"}
+		o.Logger = slog.New(slog.DiscardHandler)
+	})
 	if err != nil {
 		return err
 	}

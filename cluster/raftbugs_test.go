@@ -70,7 +70,8 @@ func makeLeader(t *testing.T, m *machine, others ...*machine) {
 func TestADeposedLeaderWritesNothingInItsSuccessorsTerm(t *testing.T) {
 	t.Parallel()
 	leader, followers := votingLab(t, calm)
-	old, next := leader.probe(), followers[0].probe()
+	old := leader.probe()
+	next := followers[0].probe()
 	term := old.CurrentTerm() + 1
 	heartbeat := &raft.AppendEntriesRequest{RPCHeader: next.Header(), Term: term}
 	var resp raft.AppendEntriesResponse
@@ -90,7 +91,9 @@ func TestRepeatedTransfersToAStuckVoterDoNotBlockALaterTerm(t *testing.T) {
 	t.Parallel()
 	a, followers := votingLab(t, func(tuning *Tuning) {
 		steady(tuning)
-		tuning.RPC, tuning.SlowDisk, tuning.DeadDisk = time.Minute, time.Hour, time.Hour
+		tuning.RPC = time.Minute
+		tuning.SlowDisk = time.Hour
+		tuning.DeadDisk = time.Hour
 	})
 	stuck, c := followers[0], followers[1]
 	release := stuck.disk.Hang()
@@ -123,9 +126,12 @@ func TestAFailedTransferSucceedsOnceTheVoterHasCaughtUp(t *testing.T) {
 	t.Parallel()
 	leader, followers := votingLab(t, func(tuning *Tuning) {
 		calm(tuning)
-		tuning.Lease, tuning.RPC, tuning.SlowDisk = tuning.Heartbeat, time.Minute, time.Hour
+		tuning.Lease = tuning.Heartbeat
+		tuning.RPC = time.Minute
+		tuning.SlowDisk = time.Hour
 	})
-	to, term := followers[0], leader.member.raft.CurrentTerm()
+	to := followers[0]
+	term := leader.member.raft.CurrentTerm()
 	release := to.disk.Hang()
 	defer release()
 	submit(t, leader, "the voter lacks this")
@@ -148,7 +154,8 @@ func TestAQueuedWriteEndsWithItsNode(t *testing.T) {
 		calm(tuning)
 		tuning.SlowDisk, tuning.DeadDisk = time.Hour, time.Hour
 	})
-	node, ctx := leader.member.raft, t.Context()
+	node := leader.member.raft
+	ctx := t.Context()
 	release := leader.disk.Hang()
 	defer release()
 	node.Append(ctx, []byte("blocks raft's main loop"))

@@ -77,7 +77,8 @@ func (re *reachability) whereItIs(n *fsm.Node) *fsm.Node {
 		return n
 	}
 	now := *n
-	now.Mesh, now.Gossip = m.About.Mesh, m.About.Gossip
+	now.Mesh = m.About.Mesh
+	now.Gossip = m.About.Gossip
 	return &now
 }
 

@@ -161,7 +161,9 @@ func TestAMoveThatIsCutShort(t *testing.T) {
 	survivor.start(again)
 	rename(t, m.dir, "raft", outdatedDir)
 	err = m.member.file.Update(func(c *membership.ClusterFile) {
-		c.Phase, c.Epoch, c.GossipKeys = membership.PhaseJoined, f.Get().Epoch, f.Get().GossipKeys
+		c.Phase = membership.PhaseJoined
+		c.Epoch = f.Get().Epoch
+		c.GossipKeys = f.Get().GossipKeys
 		c.Peers = []membership.Peer{{ID: survivor.id.ID(), Mesh: survivor.addr, Gossip: survivor.gossip}}
 	})
 	if err != nil {

@@ -44,7 +44,10 @@ func (r *registration) found(ctx context.Context, f Founding) error {
 	}
 	r.location.Settle(ctx, nil, "")
 	err := r.file.Update(func(c *membership.ClusterFile) {
-		c.Phase, c.ID, c.Name, c.Epoch = membership.PhaseFounding, strings.ToLower(rand.Text()), f.Name, 1
+		c.Phase = membership.PhaseFounding
+		c.ID = strings.ToLower(rand.Text())
+		c.Name = f.Name
+		c.Epoch = 1
 		c.GossipKeys = [][]byte{key}
 	})
 	if err != nil {

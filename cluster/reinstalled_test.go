@@ -11,7 +11,8 @@ import (
 // All machines of a cluster come from one image and request the name ubuntu. One is off, and its
 // address was assigned to another.
 func TestAnotherMachineOnTheAddressIsNotTheOldOne(t *testing.T) {
-	s, index := fsm.New(), uint64(0)
+	s := fsm.New()
+	index := uint64(0)
 	do := func(c fsm.Command) {
 		t.Helper()
 		index++

@@ -295,7 +295,8 @@ func TestAReplicaThatMissesMarksIsOverdue(t *testing.T) {
 func TestASuspectLeaderDoesNotSpreadItsState(t *testing.T) {
 	t.Parallel()
 	all := tunedLab(t, 2, manualMarks)
-	leader, follower := all[0].member, all[1].member
+	leader := all[0].member
+	follower := all[1].member
 	submit(t, all[1], "a")
 	for _, m := range all {
 		takeSnapshot(t, m)

@@ -66,7 +66,8 @@ func (v *stateVersions) raiseVersions(ctx context.Context) error {
 		case target <= v.state.View().Version() || len(silent) > 0:
 			ready = 0
 		case target != ready:
-			ready, since = target, time.Now()
+			ready = target
+			since = time.Now()
 		case time.Since(since) >= v.tuning.RaiseAfter:
 			if err := v.raise(ctx, v.id, rand.Text(), target); err != nil {
 				v.log.Warn("could not raise the state version; retrying", "version", target, "error", err)
@@ -83,7 +84,8 @@ func (v *stateVersions) raiseVersions(ctx context.Context) error {
 // RaiseVersion raises the state to the newest version that all members support, without waiting.
 // Members whose binary is unknown are ignored: one that is too old reports that when it starts.
 func (v *stateVersions) RaiseVersion(ctx context.Context, by, key string) (int, error) {
-	now, members := v.state.View().Version(), v.diagnosis.Members()
+	now := v.state.View().Version()
+	members := v.diagnosis.Members()
 	if now >= fsm.Newest {
 		return 0, message.Err("cluster.version_is_newest", "version", now)
 	}

@@ -30,7 +30,10 @@ func TestWhoIsBehind(t *testing.T) {
 }
 
 // ofBefore founds a cluster with the first state version, as an older binary did.
-func ofBefore(o *Options) { o.Found, o.foundedAs = &Founding{Name: "lab"}, fsm.Oldest }
+func ofBefore(o *Options) {
+	o.Found = &Founding{Name: "lab"}
+	o.foundedAs = fsm.Oldest
+}
 
 func labOfBefore(t *testing.T, after time.Duration) []*machine {
 	all := []*machine{newMachine(t, "m0"), newMachine(t, "m1"), newMachine(t, "m2")}

@@ -78,7 +78,8 @@ func TestAMemberWithoutAVoteUnseatsNobody(t *testing.T) {
 		})
 	}
 	before := term(leader)
-	trans, far := learner.probe().Transport, before+1_000_000
+	trans := learner.probe().Transport
+	far := before + 1_000_000
 	from := learner.probe().Header()
 	for _, s := range votes {
 		var poll raft.RequestPreVoteResponse
@@ -103,7 +104,11 @@ func TestAMemberWithoutAVoteUnseatsNobody(t *testing.T) {
 }
 
 // steady lengthens the timeouts, so that a busy test machine does not cause elections.
-func steady(t *Tuning) { t.Heartbeat, t.Lease, t.RPC = 2*time.Second, 2*time.Second, 5*time.Second }
+func steady(t *Tuning) {
+	t.Heartbeat = 2 * time.Second
+	t.Lease = 2 * time.Second
+	t.RPC = 5 * time.Second
+}
 
 func gossipTo(t *testing.T, m *machine) *gossiptest.Sender {
 	f := m.member.file.Get()
@@ -125,7 +130,8 @@ func TestGossipNeedsThePresentKeyAndLabel(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	key, s := m.start(again).file.Get().GossipKeys[0], gossipTo(t, m)
+	key := m.start(again).file.Get().GossipKeys[0]
+	s := gossipTo(t, m)
 	s.Send(s.Compressed(s.Ping(1), 1<<10))
 	if got := s.NextAck(); got != 1 {
 		t.Fatalf("a member's compressed ping is answered with %d", got)
@@ -157,7 +163,8 @@ func TestAFalseAddressInGossipCutsNobodyOff(t *testing.T) {
 	leader, others := leaderOf(t, all)
 	waitVoters(t, leader, 3)
 	victim, liar := others[0], others[1]
-	id, about := victim.member.ID(), victim.member.location.DescribeSelf()
+	id := victim.member.ID()
+	about := victim.member.location.DescribeSelf()
 	about.Mesh = liar.addr
 	s := gossipTo(t, leader)
 	s.Send(s.Alive(id, victim.gossip, about))

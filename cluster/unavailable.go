@@ -176,7 +176,8 @@ func (re *reachability) findMissing(now time.Time) []Unavailable {
 
 // closedPorts probes the ports of the given members concurrently.
 func (re *reachability) closedPorts(ctx context.Context, nodes map[string]*fsm.Node) map[string][]string {
-	closed, mu := map[string][]string{}, sync.Mutex{}
+	closed := map[string][]string{}
+	mu := sync.Mutex{}
 	var g errgroup.Group
 	for _, id := range slices.Sorted(maps.Keys(nodes)) {
 		g.Go(func() error {

@@ -51,7 +51,8 @@ func TestJobsHaveTheRightsOfTheirAccount(t *testing.T) {
 		ls "$ATTEMPT" && echo "lists its records"
 		cat "$ATTEMPT/attempt.json" && echo "reads its record"
 		true`)
-	j.Account, j.Dir = a, homeOf(t, a)
+	j.Account = a
+	j.Dir = homeOf(t, a)
 	j.Env = append(j.Env, "ATTEMPT="+b.dir(j.Token))
 	b.start(j)
 	if e := b.wait(j.Token); e.Reason != supervisor.ReasonExited || e.Code != 0 {
@@ -84,7 +85,8 @@ func TestJobsHaveTheRightsOfTheirAccount(t *testing.T) {
 func TestJobsCannotGainRightsOrLeave(t *testing.T) {
 	needs.Root(t)
 	needs.Program(t, "nsenter", "util-linux")
-	a, b := someone(), newBench(t)
+	a := someone()
+	b := newBench(t)
 	home := homeOf(t, a)
 	id, err := os.ReadFile(needs.Program(t, "id", "coreutils"))
 	setuid := filepath.Join(home, "id")
@@ -106,7 +108,8 @@ func TestJobsCannotGainRightsOrLeave(t *testing.T) {
 		fi
 		echo end`
 	// Setuid has no effect on a file system mounted nosuid, or under oldkernel's filter.
-	allowed, direct := "", exec.Command(setuid, "-u")
+	allowed := ""
+	direct := exec.Command(setuid, "-u")
 	direct.SysProcAttr = &syscall.SysProcAttr{Credential: a.Credential()}
 	if out, err := direct.Output(); err != nil {
 		t.Fatal(err)
@@ -126,7 +129,8 @@ func TestJobsCannotGainRightsOrLeave(t *testing.T) {
 	} {
 		told := filepath.Join(home, fmt.Sprint("cgroup", i))
 		j := b.job(fmt.Sprint("1-", i+1), "sh", "-c", script, told, fmt.Sprint(os.Getpid()))
-		j.Account, j.Dir = c.as, home
+		j.Account = c.as
+		j.Dir = home
 		b.start(j)
 		if group := b.life(j.Token).Cgroup; group != "" {
 			c.want += c.inCgroup
@@ -167,14 +171,17 @@ func TestProgramInAHomeThatIsClosedToRoot(t *testing.T) {
 	b := openBench(t, o)
 	for i, argv := range [][]string{{"tool"}, {"bin/tool"}, {tool}} {
 		j := b.job(fmt.Sprintf("1-%d", i+1), argv...)
-		j.Account, j.Dir, j.Env = a, home, []string{"PATH=" + filepath.Dir(tool) + ":/usr/bin:/bin"}
+		j.Account = a
+		j.Dir = home
+		j.Env = []string{"PATH=" + filepath.Dir(tool) + ":/usr/bin:/bin"}
 		b.start(j)
 		if e := b.wait(j.Token); e.Code != 0 || b.log(j.Token) != home+"\n" {
 			t.Errorf("%s: %+v, %q", argv[0], e, b.log(j.Token))
 		}
 	}
 	root := b.job("1-4", "tool") // control: as root, the same job must fail
-	root.Dir, root.Env = home, []string{"PATH=" + filepath.Dir(tool)}
+	root.Dir = home
+	root.Env = []string{"PATH=" + filepath.Dir(tool)}
 	b.start(root)
 	if e := b.wait(root.Token); e.Reason != supervisor.ReasonStartFailed {
 		t.Errorf("root reads the home, the test is no test: %+v", e)
@@ -198,7 +205,9 @@ func TestStoppingAnotherAccountsProcesses(t *testing.T) {
 		}
 	}
 	j := b.job("1-1", program, "play", "stubborn", "4")
-	j.Account, j.Dir, j.Grace = a, "/", 1
+	j.Account = a
+	j.Dir = "/"
+	j.Grace = 1
 	b.start(j)
 	b.untilLog(j.Token, "ready")
 	if err := b.Freeze(t.Context(), j.Token, "for the test"); err != nil {

@@ -74,7 +74,9 @@ func TestADockerCommandIsTheSameProgramInEachAttempt(t *testing.T) {
 		b.wait(token)
 		return digest
 	}
-	first, second, other := digestOf("1-1", "5"), digestOf("1-2", "5"), digestOf("1-3", "6")
+	first := digestOf("1-1", "5")
+	second := digestOf("1-2", "5")
+	other := digestOf("1-3", "6")
 	if first != second || first == other {
 		t.Errorf("got the digests %d and %d, and %d for other arguments", first, second, other)
 	}
@@ -88,7 +90,8 @@ func TestAScriptsContainerBelongsToItsJob(t *testing.T) {
 			b := newBench(t)
 			dir, env := fakeDocker(t)
 			j := b.job("1-1", "sh", "-c", `docker run -v "$PWD:/work" box`)
-			j.Dir, j.Mounts = dir+"/run", []Mount{{Source: dir + "/data", Target: dir + "/run/pets"}}
+			j.Dir = dir + "/run"
+			j.Mounts = []Mount{{Source: dir + "/data", Target: dir + "/run/pets"}}
 			j.Env = append(env, b.id)
 			if reason == supervisor.ReasonLeaseExpired {
 				j.Lease = time.Second

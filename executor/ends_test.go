@@ -281,7 +281,9 @@ func TestSharedMemoryOfAnEndedRunIsFree(t *testing.T) {
 		t.Cleanup(func() { os.Remove(path) })
 		return path
 	}
-	left, others, used := name("left"), name("others"), name("used")
+	left := name("left")
+	others := name("others")
+	used := name("used")
 	b.start(b.job("1-1", "sh", "-c", `exec 3> "$1"; (dd if=/dev/zero bs=1M count=20; sleep 0.5) > "$0"; echo ready; until [ -e "$2" ]; do sleep 0.05; done; kill -9 $$`, left, used, others))
 	b.untilLog("1-1", "ready")
 	reader, err := os.Open(used)

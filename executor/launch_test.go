@@ -33,7 +33,8 @@ func TestSupervisorServesOneAttempt(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, want := strings.Split(string(line), "\x00")[1:], []string{"supervise", b.dir("2-1"), ""}
+	got := strings.Split(string(line), "\x00")[1:]
+	want := []string{"supervise", b.dir("2-1"), ""}
 	if !slices.Equal(got, want) {
 		t.Errorf("arguments are %q, want %q", got, want)
 	}

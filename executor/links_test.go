@@ -12,7 +12,8 @@ import (
 // A symlink in place of the exit record is neither trusted nor written through, and the attempt is
 // lost.
 func TestJobReplacesItsExitRecord(t *testing.T) {
-	b, other := newBench(t), t.TempDir()
+	b := newBench(t)
+	other := t.TempDir()
 	if err := supervisor.WriteExit(other, Exit{Token: "1-1", Reason: supervisor.ReasonExited}); err != nil {
 		t.Fatal(err)
 	}

@@ -29,7 +29,8 @@ func TestMountsAppearAtAnyPath(t *testing.T) {
 	); err != nil {
 		t.Fatal(err)
 	}
-	work, top := lab+"/other/runs/1/work", "/"+filepath.Base(lab)+"/data"
+	work := lab + "/other/runs/1/work"
+	top := "/" + filepath.Base(lab) + "/data"
 	b := newBench(t)
 	j := b.job("1-1", "sh", "-c", `exec 2>/dev/null
 		echo ready; until [ -e go ]; do sleep 0.01; done
@@ -37,7 +38,9 @@ func TestMountsAppearAtAnyPath(t *testing.T) {
 		id -u; grep CapEff /proc/self/status
 		realpath . "$0/link/run" "$0/private/run"; cat "$1/checkpoints/last"; ls "$0/link"; ls "$0/private/x"
 		touch "$1/new" || touch "$0/new" || echo read-only`, lab, top)
-	j.Account, j.Dir, j.Env = a, work, append(j.Env, "CVLAB_CKPT_DIR="+work+"/checkpoints")
+	j.Account = a
+	j.Dir = work
+	j.Env = append(j.Env, "CVLAB_CKPT_DIR="+work+"/checkpoints")
 	j.Mounts = []Mount{
 		{Source: run, Target: top, ReadOnly: true},
 		{Source: run, Target: work, Foreign: lab + "/other"},
@@ -76,12 +79,14 @@ func TestMountsWorkWhereAFileServerDeniesRoot(t *testing.T) {
 	}
 	server := nas.Mount(t, export)
 	server.Squash.Store(true)
-	home, b := server.Dir+"/ana", newBench(t)
+	home := server.Dir + "/ana"
+	b := newBench(t)
 	if _, err := os.Stat(home + "/pets"); !errors.Is(err, os.ErrPermission) {
 		t.Fatalf("root gets %v", err)
 	}
 	j := b.job("1-1", "sh", "-c", `exec 2>/dev/null; cd "$0"; ls env; ls new/env; touch env/x || echo read-only`, home)
-	j.Account, j.Dir = a, "/"
+	j.Account = a
+	j.Dir = "/"
 	j.Mounts = []Mount{{Source: home + "/pets", Target: home + "/env", ReadOnly: true}, {Source: home + "/pets", Target: home + "/new/env"}}
 	b.start(j)
 	if e := b.wait(j.Token); b.log(j.Token) != "cat\ncat\nread-only\n" {
@@ -98,7 +103,9 @@ func TestOrdinaryUsersGetMounts(t *testing.T) {
 			t.Fatal(err)
 		}
 		c := exec.CommandContext(t.Context(), home+"/test", "-test.run", "^"+t.Name()+"$")
-		c.Dir, c.Env, c.SysProcAttr = home, append(os.Environ(), "TMPDIR="+home), &syscall.SysProcAttr{Credential: a.Credential()}
+		c.Dir = home
+		c.Env = append(os.Environ(), "TMPDIR="+home)
+		c.SysProcAttr = &syscall.SysProcAttr{Credential: a.Credential()}
 		if out, err := c.CombinedOutput(); err != nil {
 			t.Errorf("as an ordinary user: %v\n%s", err, out)
 		}
@@ -107,11 +114,13 @@ func TestOrdinaryUsersGetMounts(t *testing.T) {
 	if err := exec.Command(needs.Program(t, "unshare", "util-linux"), "-Urm", "true").Run(); err != nil {
 		needs.Missing(t, "user namespaces are not available: %v", err)
 	}
-	b, run := newBench(t), t.TempDir()
+	b := newBench(t)
+	run := t.TempDir()
 	for _, data := range []string{"/cvlab-test-data", "/var/lib/cvlab-test-data", filepath.Join(t.TempDir(), "data")} {
 		work := data + "/runs/1/work"
 		j := b.job("1-"+string(rune('1'+strings.Count(data, "/"))), "sh", "-c", `pwd -P; grep -E 'Cap(Inh|Prm|Eff|Amb)' /proc/self/status | cut -f2 | uniq; echo x >made`)
-		j.Dir, j.Mounts = work, []Mount{{Source: run, Target: work, Foreign: data}}
+		j.Dir = work
+		j.Mounts = []Mount{{Source: run, Target: work, Foreign: data}}
 		if err := b.CheckMounts(t.Context(), nil, j.Mounts); err != nil {
 			t.Fatal(err)
 		}
@@ -129,7 +138,10 @@ func TestOrdinaryUsersGetMounts(t *testing.T) {
 	}
 	b = newBench(t)
 	const work = "/cvlab-test-data/work"
-	b.startHost("", func(j *Job) { j.Dir, j.Mounts = work, []Mount{{Source: run, Target: work}} })
+	b.startHost("", func(j *Job) {
+		j.Dir = work
+		j.Mounts = []Mount{{Source: run, Target: work}}
+	})
 	if got := output(t, b.connect(), `pwd -P; grep -hE 'Cap(Inh|Prm|Eff|Amb)' /proc/$$/status /proc/$PPID/status | cut -f2 | uniq`); got != work+"\n0000000000000000\n" {
 		t.Errorf("a session has %q", got)
 	}
@@ -141,7 +153,11 @@ func TestALayerReadsAnOriginalAsItsOwner(t *testing.T) {
 	user, owner := someone(), someone()
 	owner.UID++
 	owner.GID++
-	source, run, patch, state, merged := homeOf(t, owner), homeOf(t, user), t.TempDir(), t.TempDir(), t.TempDir()
+	source := homeOf(t, owner)
+	run := homeOf(t, user)
+	patch := t.TempDir()
+	state := t.TempDir()
+	merged := t.TempDir()
 	err := errors.Join(os.Mkdir(state+"/upper", 0o755), os.Chown(state+"/upper", int(user.UID), int(user.GID)))
 	for name, uid := range map[string]int{"own": int(owner.UID), "foreign": 0} {
 		file, stub := filepath.Join(source, name), filepath.Join(patch, name)
@@ -154,7 +170,8 @@ func TestALayerReadsAnOriginalAsItsOwner(t *testing.T) {
 	}
 	b := newBench(t)
 	j := b.job("1-1", "sh", "-c", `exec 2>/dev/null; cd data; for f in own foreign; do echo more >>$f; cat $f || echo denied; done`)
-	j.Account, j.Dir = user, run
+	j.Account = user
+	j.Dir = run
 	j.Mounts = []Mount{
 		{Source: source, Target: merged, Layer: &Layer{Dir: state, Patch: patch, Stubs: true, Reader: owner}},
 		{Source: merged, Target: run + "/data"},
@@ -176,7 +193,10 @@ func TestAMappedOriginalShowsNoPrivateFile(t *testing.T) {
 	for _, owner := range []uint32{user.UID + 1, 0} {
 		reader := someone()
 		reader.UID++
-		source, run, state, merged := homeOf(t, reader), homeOf(t, user), t.TempDir(), t.TempDir()
+		source := homeOf(t, reader)
+		run := homeOf(t, user)
+		state := t.TempDir()
+		merged := t.TempDir()
 		err := errors.Join(os.Chmod(source, 0o755), os.Mkdir(state+"/upper", 0o755), os.Chown(state+"/upper", int(user.UID), int(user.GID)))
 		for name, file := range map[string]struct {
 			mode os.FileMode
@@ -191,7 +211,8 @@ func TestAMappedOriginalShowsNoPrivateFile(t *testing.T) {
 		b := newBench(t)
 		j := b.job("1-1", "sh", "-c", `exec 2>/dev/null; cd data
 for f in open regrouped private grouped; do chmod 666 $f; echo more >>$f; test -O $f && cat $f || echo denied; done`)
-		j.Account, j.Dir = user, run
+		j.Account = user
+		j.Dir = run
 		j.Mounts = []Mount{
 			{Source: source, Target: merged, Layer: &Layer{Dir: state, Stubs: true, Mapped: true, Owner: &owner, Reader: reader}},
 			{Source: merged, Target: run + "/data"},

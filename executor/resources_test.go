@@ -214,7 +214,8 @@ func TestGroupsAreRemoved(t *testing.T) {
 	first, second := b.groups("1-1"), b.groups("1-2")
 	for key, dir := range first {
 		data, err := os.ReadFile(filepath.Join(dir, "cgroup.procs"))
-		life, pids := b.life("1-1"), strings.Fields(string(data))
+		life := b.life("1-1")
+		pids := strings.Fields(string(data))
 		if err != nil || len(pids) != 2 || !slices.Contains(pids, strconv.Itoa(life.Job.PID)) {
 			t.Errorf("hierarchy %q has %v (%v), want the job's two processes without the supervisor", key, pids, err)
 		}

@@ -309,7 +309,8 @@ func TestSessionsHaveTheRightsOfTheRun(t *testing.T) {
 	needs.Root(t)
 	t.Parallel()
 	a := someone()
-	home, private := homeOf(t, a), shortDir(t)
+	home := homeOf(t, a)
+	private := shortDir(t)
 	check(t, os.Chmod(private, 0o755))
 	check(t, os.WriteFile(private+"/secret", nil, 0o600))
 	l, err := net.Listen("unix", private+"/socket")
@@ -327,7 +328,9 @@ func TestSessionsHaveTheRightsOfTheRun(t *testing.T) {
 	const rights = `pwd -P; umask; grep -E '^(Uid|Gid|Groups|Cap|NoNewPrivs)' /proc/$PID/status`
 	work := private + "/work"
 	b.startHost("", func(j *Job) {
-		j.Account, j.Dir, j.Mounts = a, work, []Mount{{Source: home, Target: work}}
+		j.Account = a
+		j.Dir = work
+		j.Mounts = []Mount{{Source: home, Target: work}}
 		j.Argv[2] = "PID=$$; " + rights + "; " + awaitDone
 	})
 	client := b.connect()

@@ -55,7 +55,8 @@ func TestSessionForwards(t *testing.T) {
 	t.Parallel()
 	b := newBench(t)
 	b.startHost("")
-	client, socket := b.connect(), filepath.Join(shortDir(t), "socket")
+	client := b.connect()
+	socket := filepath.Join(shortDir(t), "socket")
 	for network, address := range map[string]string{"tcp": "127.0.0.1:0", "unix": socket} {
 		l, err := net.Listen(network, address)
 		check(t, err)
@@ -125,7 +126,8 @@ func TestSessionWithOpenSSH(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "sh", "-ec", script)
-	cmd.Dir, cmd.WaitDelay = dir, time.Second
+	cmd.Dir = dir
+	cmd.WaitDelay = time.Second
 	if out, err := cmd.CombinedOutput(); err != nil || string(out) != "code 42\npiped\nterminal\n750\nb\nforwarded\n" {
 		t.Errorf("%v\n%s", err, out)
 	}

@@ -36,7 +36,8 @@ func TestCPUIsDividedByWeight(t *testing.T) {
 	crowd, single := start("1-1", 1, 8), start("1-2", 3, 1)
 	expect := func(want float64) {
 		t.Helper()
-		crowdBefore, singleBefore := b.usage(crowd).CPU, b.usage(single).CPU
+		crowdBefore := b.usage(crowd).CPU
+		singleBefore := b.usage(single).CPU
 		var theirs, ours time.Duration
 		for range time.Tick(100 * time.Millisecond) {
 			if theirs, ours = b.usage(crowd).CPU-crowdBefore, b.usage(single).CPU-singleBefore; theirs+ours > 4*time.Second {

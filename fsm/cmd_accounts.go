@@ -86,7 +86,8 @@ func (c *SetAccounts) apply(t *tx) Result {
 					"usual_first", usualIDs().First, "usual_last", usualIDs().Last))
 			}
 		}
-		t.meta.IDs, t.meta.NextID = *c.IDs, 0
+		t.meta.IDs = *c.IDs
+		t.meta.NextID = 0
 	}
 	if c.Rule != "" {
 		t.meta.Rule = c.Rule
@@ -155,13 +156,15 @@ func (c *SetPerson) apply(t *tx) Result {
 		p.MayGain = *c.MayGain
 	}
 	if c.SignsInAs != nil {
-		p.SignsInAs, p.Subject = *c.SignsInAs, ""
+		p.SignsInAs = *c.SignsInAs
+		p.Subject = ""
 	}
 	if c.Subject != "" {
 		if other := t.view().PersonOf(c.Subject); other != nil && other.Name != c.Name {
 			return refuse(Conflict, message.New("state.identity_bound", "user", other.Name))
 		}
-		p.SignsInAs, p.Subject = "", c.Subject
+		p.SignsInAs = ""
+		p.Subject = c.Subject
 	}
 	if c.Blocked != nil {
 		p.Blocked = *c.Blocked

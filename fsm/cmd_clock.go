@@ -58,7 +58,8 @@ type redating struct {
 func (r *redating) move(times ...*time.Time) {
 	for _, at := range times {
 		if at.After(r.to) {
-			*at, r.moved = at.Add(-r.back), true
+			*at = at.Add(-r.back)
+			r.moved = true
 			if at.Before(r.newest) {
 				*at = r.newest
 			}

@@ -54,7 +54,8 @@ func TestSetClockLeavesNothingAhead(t *testing.T) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			log := randomLog(seed, fsm.Newest)
 			l := newLab(t)
-			from, newest := len(log)/3, time.Time{}
+			from := len(log) / 3
+			newest := time.Time{}
 			for i, data := range log {
 				e, err := fsm.Decode(data)
 				if err != nil {

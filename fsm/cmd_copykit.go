@@ -19,7 +19,8 @@ type CopyKit struct {
 func (*CopyKit) Kind() string { return "copy-kit" }
 
 func (c *CopyKit) apply(t *tx) Result {
-	old, tree := t.batches.get(c.Batch), t.tree(c.Tree)
+	old := t.batches.get(c.Batch)
+	tree := t.tree(c.Tree)
 	switch {
 	case old == nil:
 		return refuse(NotFound, message.New("state.experiment_not_found", "experiment", c.Batch))
@@ -29,7 +30,8 @@ func (c *CopyKit) apply(t *tx) Result {
 		return refuse(Invalid, message.New("state.tree_differs"))
 	}
 	b := *old
-	b.Spec.Code, b.Spec.KitCopy = c.Code, true
+	b.Spec.Code = c.Code
+	b.Spec.KitCopy = true
 	if tree != nil {
 		b.Spec.Environment = tree.Path
 		b.Spec.Inputs = append(slices.Clip(b.Spec.Inputs), Input{Tree: c.Tree, Kind: tree.Kind, Path: tree.Path, Optional: true})
@@ -65,7 +67,9 @@ func (s *Spec) WithoutKitCopy() *Spec {
 		return s
 	}
 	own := *s
-	own.Code, own.Environment, own.KitCopy = "", "", false
+	own.Code = ""
+	own.Environment = ""
+	own.KitCopy = false
 	own.Inputs = slices.DeleteFunc(slices.Clone(s.Inputs), func(in Input) bool { return in.Kind == TreeEnvironment })
 	return &own
 }

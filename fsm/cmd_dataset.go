@@ -71,7 +71,8 @@ func (t *tx) setVersion(d *Dataset, info TreeInfo, node, dir string, intact []st
 	}
 	tree.KeepUntil = time.Time{}
 	t.put(tree)
-	d.Node, d.Path = node, dir
+	d.Node = node
+	d.Path = dir
 	var previous DatasetVersion
 	if len(d.Versions) > 0 {
 		previous = d.Current()
@@ -186,7 +187,8 @@ func (c *ShareDataset) apply(t *tx) Result {
 		}
 	}
 	if c.Private {
-		d.Lab, d.Projects = false, nil
+		d.Lab = false
+		d.Projects = nil
 	}
 	if c.Lab != nil {
 		d.Lab = *c.Lab

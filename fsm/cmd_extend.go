@@ -70,9 +70,12 @@ func (c *ExtendSearch) apply(t *tx) Result {
 		return refuse(Conflict, why)
 	}
 
-	b, s := *old, *old.Spec.Search
-	s.Trials, s.Added = s.Trials+c.Trials, s.Added+c.Trials
-	b.Count, b.Spec.Search = s.Trials, &s
+	b := *old
+	s := *old.Spec.Search
+	s.Trials = s.Trials + c.Trials
+	s.Added = s.Added + c.Trials
+	b.Count = s.Trials
+	b.Spec.Search = &s
 	b.Extensions = slices.Concat(old.Extensions, []Extension{{Ordinal: old.Count, ID: t.meta.Experiments + 1}})
 	t.put(&b)
 	if old.Count == 1 { // the only trial is now part of a sweep, which lists and the queue must see

@@ -61,7 +61,8 @@ func (t *tx) dropFiles(e *Experiment) {
 	e.DiskBytes = 0
 	for a := range t.view().Attempts(e.ID) {
 		gone := a.clone()
-		gone.FilesDeleted, gone.DiskBytes = true, 0
+		gone.FilesDeleted = true
+		gone.DiskBytes = 0
 		gone.Deleted = nil
 		for i := range gone.Gang {
 			gone.Gang[i].DiskBytes = 0
@@ -113,7 +114,8 @@ func (v View) FileUsers(together ...uint64) map[uint64]uint64 {
 // that needs them, because it starts after that run, uses its files or continues it.
 func (v View) UnfinishedUsers() map[uint64]uint64 {
 	v = v.whole() // hidden runs need files too
-	users, seen := map[uint64]uint64{}, map[uint64]bool{}
+	users := map[uint64]uint64{}
+	seen := map[uint64]bool{}
 	for _, status := range []Status{Running, Pending, Held} {
 		for e := range v.ByStatus(status) {
 			if seen[e.Batch] {
@@ -186,11 +188,14 @@ func (c *ReportSizes) apply(t *tx) Result {
 // measured records the size of a rank's files.
 func (a *Attempt) measured(rank int, bytes uint64) {
 	if len(a.Gang) == 0 {
-		a.DiskBytes, a.DiskFinal = bytes, !a.Open()
+		a.DiskBytes = bytes
+		a.DiskFinal = !a.Open()
 		return
 	}
-	a.Gang[rank].DiskBytes, a.Gang[rank].DiskFinal = bytes, !a.Gang[rank].Open()
-	a.DiskBytes, a.DiskFinal = 0, true
+	a.Gang[rank].DiskBytes = bytes
+	a.Gang[rank].DiskFinal = !a.Gang[rank].Open()
+	a.DiskBytes = 0
+	a.DiskFinal = true
 	for i := range a.Gang {
 		a.DiskBytes += a.Gang[i].DiskBytes
 		a.DiskFinal = a.DiskFinal && a.Gang[i].DiskFinal

@@ -43,12 +43,14 @@ func (c *Group) apply(t *tx) Result {
 	if len(c.Submissions) == 0 || len(c.Submissions) > MaxGroup {
 		return refuse(Invalid, message.New("state.group_size", "most", MaxGroup))
 	}
-	all, taken := ok(), 0
+	all := ok()
+	taken := 0
 	all.Group = make([]Result, len(c.Submissions))
 	for i := range c.Submissions {
 		s := &c.Submissions[i]
 		e := s.Entry()
-		t.by, t.repeat = s.By, false
+		t.by = s.By
+		t.repeat = false
 		all.Group[i] = t.runWith(e, s.Digest)
 		if !t.repeat && !all.Group[i].Refused() {
 			t.audit(e, all.Group[i], taken)

@@ -64,7 +64,8 @@ func (c *SetKeep) apply(t *tx) Result {
 		return refuse(Invalid, why)
 	}
 	if c.Keep != t.meta.Keep {
-		t.meta.Keeping, t.meta.KeepIndex = Keeping{c.Keep, t.now}, t.index
+		t.meta.Keeping = Keeping{c.Keep, t.now}
+		t.meta.KeepIndex = t.index
 	}
 	return ok()
 }
@@ -79,7 +80,8 @@ func (t *tx) resetKeepSince(p *Project, old *Project) {
 	if t.meta.version() < Version6 || (old.Keep == p.Keep && sameGoals) {
 		return
 	}
-	p.KeepSince, t.meta.KeepIndex = t.now, t.index
+	p.KeepSince = t.now
+	t.meta.KeepIndex = t.index
 }
 
 // beginRanking restarts the notice period of projects with a goal, since another of their runs may
@@ -87,7 +89,8 @@ func (t *tx) resetKeepSince(p *Project, old *Project) {
 func (t *tx) beginRanking() {
 	for _, old := range t.projects.all() {
 		if p := *old; p.Metric != "" {
-			p.KeepSince, t.meta.KeepIndex = t.now, t.index
+			p.KeepSince = t.now
+			t.meta.KeepIndex = t.index
 			t.put(&p)
 		}
 	}
@@ -208,11 +211,13 @@ func (x *Expiries) scope(scope Scope) *projectExpiry {
 	}
 	p = &projectExpiry{surpassed: map[uint64]time.Time{}}
 	x.scopes[scope] = p
-	settings, usual := x.view.Project(scope.Project), x.view.meta.Keeping
+	settings := x.view.Project(scope.Project)
+	usual := x.view.meta.Keeping
 	if settings == nil {
 		settings = &Project{}
 	}
-	p.keep, p.since = settings.Keep.Time(), settings.KeepSince
+	p.keep = settings.Keep.Time()
+	p.since = settings.KeepSince
 	if settings.Keep == "" {
 		p.keep = usual.Keep.Time()
 		if usual.KeepSince.After(p.since) {
@@ -260,7 +265,8 @@ func (p *projectExpiry) findBest(v View, scope Scope) {
 		if p.best != 0 {
 			p.surpassed[p.best] = e.retainedSince()
 		}
-		p.best, best = e.ID, value
+		p.best = e.ID
+		best = value
 	}
 }
 

@@ -62,7 +62,10 @@ func (c *calendar) until(day int) {
 func TestKeepTimes(t *testing.T) {
 	c := newCalendar(t)
 	c.ok(&fsm.SetProject{Name: "p", Metric: ptr("loss"), Goal: ptr(fsm.Min)})
-	old, best, tagged, needed := c.ends(.5), c.ends(.2), c.ends(.6), c.ends(.7)
+	old := c.ends(.5)
+	best := c.ends(.2)
+	tagged := c.ends(.6)
+	needed := c.ends(.7)
 	c.ok(&fsm.Annotate{Experiments: []uint64{tagged}, Tags: ptr([]string{fsm.KeepTag})})
 	c.until(100)
 	waits := c.ok(&fsm.Submit{Spec: fsm.Spec{Project: "p", Device: fsm.Device{Kind: fsm.DeviceCPU}, Files: []fsm.EarlierFile{{Name: "last.pt", Experiment: needed, Path: "last.pt"}}}}).Experiments
@@ -144,10 +147,12 @@ func (c *calendar) keepsBest(before fsm.View) {
 	if p == nil || p.Metric == "" {
 		return
 	}
-	best, found := 0.0, false
+	best := 0.0
+	found := false
 	for e := range before.Experiments() {
 		if v := e.Results.Figure(string(p.Goal), p.Metric); e.HasFiles() && (!found || (v < best) == (p.Goal == fsm.Min)) {
-			best, found = v, true
+			best = v
+			found = true
 		}
 	}
 	for e := range c.state.View().Experiments() {

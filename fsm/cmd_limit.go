@@ -75,7 +75,8 @@ func (c *SetLimit) apply(t *tx) Result {
 	if c.Limit.Project != "" && c.Limit.High != nil {
 		return refuse(Invalid, message.New("state.limit_high_project"))
 	}
-	l, old := Limit{Subject: c.Limit.Subject}, t.limits.get(c.Limit.Subject)
+	l := Limit{Subject: c.Limit.Subject}
+	old := t.limits.get(c.Limit.Subject)
 	if old != nil {
 		l = *old
 	}

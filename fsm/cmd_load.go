@@ -27,7 +27,8 @@ func (c *ReportLoad) apply(t *tx) Result {
 	if len(c.Runs) == 0 || len(c.Runs) > maxMeasured {
 		return refuse(Invalid, message.New("state.too_many_results", "most", maxMeasured))
 	}
-	taken, refused := false, Result{}
+	taken := false
+	refused := Result{}
 	for _, r := range c.Runs {
 		a, no := t.attemptOf(r.Token, c.Node)
 		switch {

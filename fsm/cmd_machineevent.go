@@ -39,7 +39,8 @@ func (c *ReportLost) apply(t *tx) Result {
 		return ok()
 	}
 	for _, a := range slices.Collect(t.view().Open(c.Node)) {
-		about.Experiment, about.Attempt = a.Experiment, a.Token
+		about.Experiment = a.Experiment
+		about.Attempt = a.Token
 		for _, c := range t.owners(a, EventLost) {
 			if !slices.Contains(told, c.subscription) {
 				t.notifyEvent(c, about)

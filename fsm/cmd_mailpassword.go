@@ -15,7 +15,8 @@ func (t *tx) setMailServer(server string, password []SealedCopy) Result {
 	case old != nil:
 		t.drop(old)
 	}
-	t.meta.Delivery.MailServer, t.meta.Delivery.MailIndex = server, t.index
+	t.meta.Delivery.MailServer = server
+	t.meta.Delivery.MailIndex = t.index
 	return ok()
 }
 

@@ -88,13 +88,15 @@ func (l *line) overrule(t *tx, queue []*Experiment, at int) Result {
 		l.toFront(t)
 		return l.result(order)
 	}
-	how, replaces := MovedAmongAll, map[uint64]*Experiment{}
+	how := MovedAmongAll
+	replaces := map[uint64]*Experiment{}
 	if l.own {
 		how = MovedAmongOwn
 	}
 	for i, e := range l.all {
 		if order[i] != e {
-			replaces[e.ID], how = order[i], max(how, e.Moved)
+			replaces[e.ID] = order[i]
+			how = max(how, e.Moved)
 		}
 	}
 	// An experiment that leaves the front would fall back to its computed position, so in that case
@@ -147,7 +149,8 @@ func (t *tx) fixOrder(group []*Experiment, how Moved) {
 func (t *tx) setPlace(e *Experiment, place int64, how Moved) {
 	if e.Order() != place || e.Moved != how {
 		changed := t.experiment(e.ID)
-		changed.Place, changed.Moved = place, how
+		changed.Place = place
+		changed.Moved = how
 		t.putExperiment(changed)
 	}
 }
@@ -166,7 +169,8 @@ func (t *tx) movedBack(e *Experiment) Moved {
 
 // keepMoves carries manual moves over into a computed order.
 func (t *tx) keepMoves() {
-	waiting, moved := slices.Collect(t.view().ByStatus(Pending)), map[Priority]bool{}
+	waiting := slices.Collect(t.view().ByStatus(Pending))
+	moved := map[Priority]bool{}
 	for _, e := range waiting {
 		moved[e.Priority] = moved[e.Priority] || e.Place != 0
 	}

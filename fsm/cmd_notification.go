@@ -104,7 +104,8 @@ func (t *tx) noteEvents(before View) {
 	}
 	var sweeps []uint64
 	for _, id := range t.changed {
-		was, e := before.Experiment(id), t.view().Experiment(id)
+		was := before.Experiment(id)
+		e := t.view().Experiment(id)
 		if was == nil || was.Status == e.Status || !e.stopped(was.Status) {
 			continue
 		}
@@ -180,7 +181,8 @@ func (t *tx) channelsOf(e *Experiment, watched bool, wants func(on []Event) bool
 // notifyEnd queues notifications for the end of one experiment. Subscribers who do not want every
 // run of a sweep are notified only of its first failure and of its end.
 func (t *tx) notifyEnd(e *Experiment, b *Batch) {
-	event, told := e.event(), false
+	event := e.event()
+	told := false
 	for _, alone := range []bool{true, false} {
 		if !alone && (b.Count == 1 || event != EventFailed || t.now.Sub(b.FailureToldAt) < failureQuiet) {
 			break
@@ -334,7 +336,8 @@ func (t *tx) noteProblem(n *Notification, problem string) {
 		return
 	}
 	s := *old
-	s.Problem, s.ProblemAt = problem, t.now
+	s.Problem = problem
+	s.ProblemAt = t.now
 	if problem == "" {
 		s.ProblemAt = time.Time{}
 	}

@@ -120,7 +120,8 @@ func TestFollowedRunsAreToldWhenTheyAreLong(t *testing.T) {
 	l := foundedAs(t, 5)
 	l.ok(subscribe("ana", "ana", ""))
 	s := one("cats")
-	s.Followed, s.Notify = true, []string{"https://hook.example"}
+	s.Followed = true
+	s.Notify = []string{"https://hook.example"}
 	for range 2 {
 		l.by("ana", &fsm.Submit{Spec: s})
 	}
@@ -197,7 +198,8 @@ func TestNotificationsAreTriedForADay(t *testing.T) {
 	l.by("ana", &fsm.Submit{Spec: one("cats")})
 	l.end(1, fsm.ClassCompleted)
 	l.ok(&fsm.BeginNotification{Number: 1})
-	began, tries := l.now, 0
+	began := l.now
+	tries := 0
 	for n := l.state.View().Notification(1); n != nil; n = l.state.View().Notification(1) {
 		if tries++; tries > 1 && l.state.View().Subscription("ana").Problem != "503" {
 			t.Errorf("after try %d the subscription says no problem", tries)

@@ -18,7 +18,9 @@ func TestOutsideTimeCountsForTheAccountsUser(t *testing.T) {
 	l.refuses(&fsm.ReportOutside{Node: "a", Used: append(used, fsm.OutsideTime{GPUTime: -1})}, "outside.invalid_report")
 
 	want := map[string]fsm.Millis{"bob": 2000, "bob (Unix account)": 200, "cy": 30, "(unknown)": 4}
-	usage, shares, v := map[string]fsm.Millis{}, map[string]fsm.Millis{}, l.state.View()
+	usage := map[string]fsm.Millis{}
+	shares := map[string]fsm.Millis{}
+	v := l.state.View()
 	v.Usage(0, l.now, func(k fsm.UsageKey, u fsm.Used) {
 		if usage[k.User] += u.GPUTime; k.Project != fsm.OutsideProject || u.Outside != u.GPUTime {
 			t.Errorf("%+v has %+v", k, u)

@@ -142,7 +142,8 @@ func (*RequestPause) Kind() string { return "request-pause" }
 
 func (c *RequestPause) apply(t *tx) Result {
 	v := t.view()
-	old, waiting := v.Attempt(c.Token), v.Experiment(c.Experiment)
+	old := v.Attempt(c.Token)
+	waiting := v.Experiment(c.Experiment)
 	switch {
 	case old == nil:
 		return refuse(NotFound, message.New("state.attempt_not_found", "attempt", c.Token))
@@ -156,7 +157,9 @@ func (c *RequestPause) apply(t *tx) Result {
 	a := old.clone()
 	a.Pause = &PauseRequest{For: waiting.ID, At: t.now, Made: t.position()}
 	if old.Pause != nil {
-		a.Pause.At, a.Pause.Made, a.Pause.Ready = old.Pause.At, old.Pause.Made, old.Pause.Ready
+		a.Pause.At = old.Pause.At
+		a.Pause.Made = old.Pause.Made
+		a.Pause.Ready = old.Pause.Ready
 	}
 	t.putOpenAttempt(a)
 	return ok()

@@ -49,7 +49,10 @@ func slicingLab(t fataler) *lab {
 // waiter is bob's experiment in a slicingLab.
 const waiter = 1
 
-func declared(s *fsm.Spec) { s.Command, s.Resumable = []string{"python", "train.py"}, new(true) }
+func declared(s *fsm.Spec) {
+	s.Command = []string{"python", "train.py"}
+	s.Resumable = new(true)
+}
 
 func undeclared(s *fsm.Spec) { s.Command = []string{"python", "train.py"} }
 
@@ -211,7 +214,11 @@ func gangPauses(t *testing.T) *lab {
 func pausesShareTheLimit(t *testing.T) *lab {
 	l := slicingLab(t)
 	const limit = fsm.Duration(3 * time.Hour)
-	id := l.submitWith(func(s *fsm.Spec) { declared(s); s.TimeLimit, s.Retries = limit, 1 })
+	id := l.submitWith(func(s *fsm.Spec) {
+		declared(s)
+		s.TimeLimit = limit
+		s.Retries = 1
+	})
 	l.pauseAfter(l.runOn(id), 30*time.Minute) // 3 minutes are credited
 	l.pauseAfter(l.runOn(id), 2*time.Hour)    // and here 5
 	token := l.runOn(id)
@@ -331,7 +338,8 @@ func borrowedGPUsReturn(t *testing.T) *lab {
 
 // slicingCommands returns the wire examples of version 17.
 func slicingCommands() map[string]fsm.Command {
-	token, node := fsm.Token{RecoveryEpoch: 1, Index: 42}, "NODEIDNODEIDNODEIDNODEIDNO"
+	token := fsm.Token{RecoveryEpoch: 1, Index: 42}
+	node := "NODEIDNODEIDNODEIDNODEIDNO"
 	return map[string]fsm.Command{
 		"request-pause":      &fsm.RequestPause{Token: token, Experiment: 7},
 		"withdraw-pause":     &fsm.WithdrawPause{Token: token},

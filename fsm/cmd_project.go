@@ -89,7 +89,8 @@ type SetProject struct {
 func (*SetProject) Kind() string { return "project" }
 
 func (c *SetProject) apply(t *tx) Result {
-	p, old := Project{Name: c.Name}, t.view().Project(c.Name)
+	p := Project{Name: c.Name}
+	old := t.view().Project(c.Name)
 	if old != nil {
 		p = *old
 	}

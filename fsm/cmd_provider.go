@@ -77,7 +77,8 @@ func (c *SetIdentityProvider) apply(t *tx) Result {
 			return refuse(Invalid, message.New("state.admission_invalid", "who", a.Who))
 		}
 	}
-	p.By, p.At = t.by, t.now
+	p.By = t.by
+	p.At = t.now
 	t.meta.Provider = &p
 	return ok()
 }

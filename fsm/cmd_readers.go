@@ -59,7 +59,8 @@ func (c *SetReaders) apply(t *tx) Result {
 			return refuse(Forbidden, why)
 		}
 		if !p.Private {
-			p.Owner, p.Readers = t.by, []string{t.by}
+			p.Owner = t.by
+			p.Readers = []string{t.by}
 		}
 	}
 	p.Private = true

@@ -13,7 +13,9 @@ import (
 func readersLog(t *testing.T, version int) [][]byte {
 	l := foundedAs(t, version)
 	for _, a := range []fsm.Access{{User: "bob", Role: fsm.Member}, {User: "kim", Role: fsm.Member}, {User: "root", Role: fsm.Admin}} {
-		a.ID, a.Kind, a.Secret = a.User, fsm.AccessUser, secretOf(a.User)
+		a.ID = a.User
+		a.Kind = fsm.AccessUser
+		a.Secret = secretOf(a.User)
 		l.ok(&fsm.Grant{Access: a})
 		l.ok(subscribe(a.User, a.User, "p"))
 	}

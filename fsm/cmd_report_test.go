@@ -13,7 +13,9 @@ import (
 
 // authoredCommand parses the script lines for reports and views. id=3 refers to an existing one.
 func authoredCommand(verb string, a args) fsm.Command {
-	id, seen, admin := uint64(a.number("id")), uint64(a.number("seen")), a.has("admin")
+	id := uint64(a.number("id"))
+	seen := uint64(a.number("seen"))
+	admin := a.has("admin")
 	switch verb {
 	case "readers":
 		return &fsm.SetReaders{Project: a.word(0), Add: a.list("add"), Public: a.has("public"), Admin: admin}
@@ -49,7 +51,9 @@ func authored(v fsm.View) string {
 }
 
 func (d draws) authored() fsm.Command {
-	id, seen, admin := uint64(d.pick("number", 3)), uint64(d.pick("seen", 3)), d.pick("admin", 4) == 0
+	id := uint64(d.pick("number", 3))
+	seen := uint64(d.pick("seen", 3))
+	admin := d.pick("admin", 4) == 0
 	name := rapid.SampledFrom([]string{"best", "best", "주간", ""}).Draw(d.T, "name")
 	project := rapid.SampledFrom([]string{"", "p"}).Draw(d.T, "project")
 	switch d.pick("authored", 6) {

@@ -55,7 +55,9 @@ func (*Reserve) Kind() string { return "reserve" }
 
 func (c *Reserve) apply(t *tx) Result {
 	r := &Reservation{ID: t.meta.Reservations + 1, Reserve: *c, By: t.by, Made: Token{RecoveryEpoch: t.meta.Epoch, Index: t.index}}
-	r.Nodes, r.From, r.To = slices.Compact(slices.Sorted(slices.Values(c.Nodes))), c.From.UTC(), c.To.UTC()
+	r.Nodes = slices.Compact(slices.Sorted(slices.Values(c.Nodes)))
+	r.From = c.From.UTC()
+	r.To = c.To.UTC()
 	if r.From.Before(t.now) {
 		r.From = t.now
 	}

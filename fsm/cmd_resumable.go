@@ -224,7 +224,8 @@ func (c *ReportResume) apply(t *tx) Result {
 	case a.Verdict == c.Verdict || a.Verdict == VerdictStartedOver:
 		return ok() // a duplicate, which must not restore a record that its owner has cleared
 	}
-	a.Verdict, a.Evidence = c.Verdict, c.Evidence
+	a.Verdict = c.Verdict
+	a.Evidence = c.Evidence
 	a.Proven = a.Proven || (a.Discounted && a.Open() && c.Verdict == VerdictResumed)
 	t.putAttempt(a)
 	e := t.experiment(a.Experiment)

@@ -27,7 +27,8 @@ func (l *lab) observe(id uint64, v fsm.Verdict) {
 
 func programsAreLearned(t *testing.T) *lab {
 	l := slicingLab(t)
-	id, yes := l.submitFor("ana", 2, 0, undeclared), l.submitWith(declared)
+	id := l.submitFor("ana", 2, 0, undeclared)
+	yes := l.submitWith(declared)
 	l.wantResumable(t, id, fsm.ResumableUnknown)
 	l.observe(l.submitWith(undeclared), fsm.VerdictResumed)
 	l.wantResumable(t, id, fsm.ResumableUnknown) // the script's name is no evidence
@@ -79,7 +80,9 @@ func programsAreLearned(t *testing.T) *lab {
 func raiseDropsEvidenceByName(t *testing.T) *lab {
 	l := foundedAs(t, fsm.Version17)
 	l.by("bob", &fsm.Submit{Spec: sweep(1)})
-	mixed, sibling, namesake := l.submitFor("ana", 3, 0, undeclared), l.submitFor("ana", 2, 0, undeclared), l.submitWith(undeclared)
+	mixed := l.submitFor("ana", 3, 0, undeclared)
+	sibling := l.submitFor("ana", 2, 0, undeclared)
+	namesake := l.submitWith(undeclared)
 	l.observe(mixed+1, fsm.VerdictStartedOver)
 	l.ok(&fsm.ForgetResume{Experiment: mixed})
 	l.observe(mixed+2, fsm.VerdictResumed)
@@ -224,7 +227,8 @@ func pausesKeepPrivacy(t *testing.T) *lab {
 	l.pauseAfter(token, time.Hour)
 
 	v := l.state.View().For("bob")
-	e, a := v.Experiment(id), v.Attempt(token)
+	e := v.Experiment(id)
+	a := v.Attempt(token)
 	if !e.Hidden || !e.IsPaused() || v.Resumable(e) != fsm.ResumableUnknown || a.Verdict != "" || !a.Evidence.IsZero() {
 		t.Errorf("bob sees %+v and %+v", e, a)
 	}

@@ -55,7 +55,8 @@ func (c *SaveView) apply(t *tx) Result {
 	if refusal, is := t.unusableProject(c.Project, c.Admin); is {
 		return refusal
 	}
-	id, count := c.ID, 0
+	id := c.ID
+	count := 0
 	for _, other := range t.savedViews.all() {
 		count++
 		switch {
@@ -79,7 +80,10 @@ func (c *SaveView) apply(t *tx) Result {
 	} else if count >= maxSavedViews {
 		return refuse(Conflict, message.New("report.too_many_views", "most", maxSavedViews))
 	}
-	view.Name, view.Page, view.Query, view.Project = c.Name, c.Page, c.Query, c.Project
+	view.Name = c.Name
+	view.Page = c.Page
+	view.Query = c.Query
+	view.Project = c.Project
 	t.nextRevision(&view.Authored)
 	t.put(&view)
 	t.meta.SavedViews = max(t.meta.SavedViews, view.ID)

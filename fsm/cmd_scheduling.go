@@ -97,7 +97,8 @@ func (c *SetScheduling) apply(t *tx) Result {
 		s.MinSlice = *c.MinSlice
 	}
 	if c.AvoidOutside != nil {
-		s.AvoidOutside, s.OutsideDecided = *c.AvoidOutside, true
+		s.AvoidOutside = *c.AvoidOutside
+		s.OutsideDecided = true
 	}
 	if c.TimeSlicing != nil {
 		s.TimeSlicing = *c.TimeSlicing

@@ -17,7 +17,8 @@ import (
 func TestUsageDecays(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		l := foundedAs(t, fsm.Newest)
-		ran, ago := time.Duration(rapid.IntRange(1, 5e6).Draw(t, "ran"))*time.Second, time.Duration(rapid.IntRange(0, 5e7).Draw(t, "ago"))*time.Second
+		ran := time.Duration(rapid.IntRange(1, 5e6).Draw(t, "ran")) * time.Second
+		ago := time.Duration(rapid.IntRange(0, 5e7).Draw(t, "ago")) * time.Second
 		check := func(ago time.Duration) {
 			half := fsm.HalfLife.Seconds()
 			want := half / math.Ln2 * (math.Exp2(-ago.Seconds()/half) - math.Exp2(-(ago+ran).Seconds()/half))
@@ -38,7 +39,8 @@ func TestForecastsLearn(t *testing.T) {
 	l := foundedAs(t, fsm.Newest)
 	expect := func(id uint64, basis forecast.Basis, low, expected, high time.Duration) {
 		t.Helper()
-		v, e := l.state.View(), l.experiment(id)
+		v := l.state.View()
+		e := l.experiment(id)
 		got := v.Forecaster().Waiting(e, v.Batch(e.Batch))
 		if e.Status == fsm.Running {
 			got = v.Forecaster().Running(v.Attempt(e.Token), v.Batch(e.Batch), l.now)
@@ -87,7 +89,9 @@ func packingLog(t *testing.T) [][]byte {
 	l := foundedAs(t, fsm.Newest)
 	n := machine("b", 3)
 	n.Kit = true
-	n.GPUs[0].Memory, n.GPUs[1].Memory, n.GPUs[2].Memory = 24<<30, 48<<30, 80<<30
+	n.GPUs[0].Memory = 24 << 30
+	n.GPUs[1].Memory = 48 << 30
+	n.GPUs[2].Memory = 80 << 30
 	l.ok(&fsm.Admit{Node: n, Access: "j"})
 	l.submitFor("ana", 3, 0)
 	share := func(id, gib uint64) *fsm.Assign {
@@ -95,7 +99,8 @@ func packingLog(t *testing.T) [][]byte {
 	}
 	l.refuses(share(1, 10), "state.cannot_share")
 	l.ok(&fsm.SetScheduling{Packing: ptr(true)})
-	first, second := l.ok(share(1, 10)).Token, l.ok(share(2, 10)).Token
+	first := l.ok(share(1, 10)).Token
+	second := l.ok(share(2, 10)).Token
 	if again := restored(t, snapshot(t, l.state)); len(again.View().Holders("b-0")) != 2 {
 		t.Error("a snapshot loses a holder")
 	}

@@ -32,7 +32,8 @@ func (c *ReportStall) apply(t *tx) Result {
 	case old.State != AttemptStarted:
 		return refuse(Conflict, message.New("state.attempt_not_started", "attempt", c.Token))
 	}
-	age, quiet := t.now.Sub(old.StartedAt), max(0, c.Quiet)
+	age := t.now.Sub(old.StartedAt)
+	quiet := max(0, c.Quiet)
 	if old.StallReported > 0 && age-time.Duration(quiet) <= time.Duration(old.StallReported) {
 		return ok() // no progress since the last report, so this is the same stall
 	}

@@ -99,7 +99,9 @@ func (c *Subscribe) apply(t *tx) Result {
 	if theirs >= MaxSubscriptions {
 		return refuse(Conflict, message.New("state.too_many_subscriptions", "most", MaxSubscriptions))
 	}
-	s.CreatedAt, s.Problem, s.ProblemAt = t.now, "", time.Time{}
+	s.CreatedAt = t.now
+	s.Problem = ""
+	s.ProblemAt = time.Time{}
 	if old := t.view().Subscription(s.ID); old != nil {
 		s.CreatedAt = old.CreatedAt
 	}

@@ -78,13 +78,15 @@ func (c *Transfer) apply(t *tx) Result {
 	for _, name := range owned.Private {
 		p := *t.view().Project(name)
 		p.changeReaders([]string{c.To}, nil)
-		p.Owner, p.FormerOwner = c.To, ""
+		p.Owner = c.To
+		p.FormerOwner = ""
 		t.put(&p)
 		t.touchRuns(name)
 	}
 	for _, old := range owned.Datasets {
 		d := old.clone()
-		d.DatasetName, d.Former = t.freeDatasetName(c.To, old.Name), append(slices.Clone(old.Former), old.DatasetName)
+		d.DatasetName = t.freeDatasetName(c.To, old.Name)
+		d.Former = append(slices.Clone(old.Former), old.DatasetName)
 		t.drop(old)
 		t.put(d)
 		for _, version := range d.Versions {

@@ -102,10 +102,12 @@ func (t *Tree) enter(node string, state HolderState, now time.Time) *Holder {
 	}
 	h := &t.Holders[i]
 	if h.State != state {
-		h.State, h.Since = state, now
+		h.State = state
+		h.Since = now
 	}
 	if state == HolderWanted {
-		h.Original, h.Path = false, ""
+		h.Original = false
+		h.Path = ""
 	}
 	return h
 }
@@ -125,7 +127,11 @@ func (t *Tree) lose(node string, now time.Time) {
 
 func (t *tx) complete(tree *Tree, node, original string) {
 	h := tree.enter(node, HolderComplete, t.now)
-	h.Original, h.Path, h.Reason, h.Failures, h.Requested = original != "", original, message.Message{}, 0, false
+	h.Original = original != ""
+	h.Path = original
+	h.Reason = message.Message{}
+	h.Failures = 0
+	h.Requested = false
 	h.Syncing = h.Syncing && h.Original
 }
 
@@ -189,7 +195,8 @@ func (c *CompleteTree) apply(t *tx) Result {
 	}
 	t.complete(tree, c.Node, c.Original)
 	h := tree.Holder(c.Node)
-	h.Syncing, h.Reason = h.Syncing && !c.Final, t.stored(c.Reason)
+	h.Syncing = h.Syncing && !c.Final
+	h.Reason = t.stored(c.Reason)
 	t.put(tree)
 	return ok()
 }
@@ -226,7 +233,8 @@ func (c *FailTree) apply(t *tx) Result {
 		return refuse(Conflict, message.New("state.tree_not_held", "node", t.nameOf(c.Node)))
 	}
 	h := tree.enter(c.Node, HolderFailed, t.now)
-	h.Since, h.Reason = t.now, t.stored(c.Reason)
+	h.Since = t.now
+	h.Reason = t.stored(c.Reason)
 	h.Failures++
 	t.put(tree)
 	t.collectTree(tree.ID)

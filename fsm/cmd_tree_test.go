@@ -56,7 +56,9 @@ func withInputs(inputs ...fsm.Input) *fsm.Submit {
 
 func withCode(digest string, bytes, shared uint64) *fsm.Submit {
 	s := sweep(1)
-	s.Code, s.CodeBytes, s.CodeShared = digest, bytes, shared
+	s.Code = digest
+	s.CodeBytes = bytes
+	s.CodeShared = shared
 	return &fsm.Submit{Spec: s}
 }
 

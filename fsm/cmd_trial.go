@@ -83,14 +83,18 @@ func (c *ScoreTrial) apply(t *tx) Result {
 	}
 	if s := *b.Spec.Search; s.Metric == "" || s.FirstCheck != c.FirstCheck {
 		s.Guessed = s.Guessed || s.Metric == ""
-		s.Metric, s.Goal, s.FirstCheck = c.Metric, c.Goal, c.FirstCheck
+		s.Metric = c.Metric
+		s.Goal = c.Goal
+		s.FirstCheck = c.FirstCheck
 		t.putSearch(b, &s)
 	}
 	if known := e.Checks(); len(c.Checks) > len(known) {
 		trial := *cmp.Or(e.Trial, &Trial{})
 		trial.Checks = slices.Concat(known, c.Checks[len(known):])
 		if !c.Stop.IsZero() && a.State == AttemptStarted && !e.Cancelling && trial.StoppedAt == 0 {
-			e.Cancelling, trial.StoppedAt, e.Message = true, len(trial.Checks), message.New("search.stopped", "why", c.Stop)
+			e.Cancelling = true
+			trial.StoppedAt = len(trial.Checks)
+			e.Message = message.New("search.stopped", "why", c.Stop)
 		}
 		e.Trial = &trial
 		t.putExperiment(e)
@@ -130,7 +134,8 @@ func (v View) Objective(b *Batch) (string, Goal) {
 // project's metric, or else a guess among those that have a value. If the search specifies a goal,
 // metrics with the opposite goal are excluded.
 func (v View) PickObjective(b *Batch, r *Results) Ranking {
-	goal, project := b.Spec.Search.Goal, b.Spec.ProjectName()
+	goal := b.Spec.Search.Goal
+	project := b.Spec.ProjectName()
 	if p := v.Scoring(v.Scope(project, b.User)); p.Metric != "" && r.Find(p.Metric) != nil && (goal == "" || goal == p.Goal) {
 		return Ranking{Metric: p.Metric, Goal: p.Goal}
 	}

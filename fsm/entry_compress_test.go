@@ -69,7 +69,8 @@ func TestAGroupThatDoesNotShrinkStaysPlain(t *testing.T) {
 }
 
 func TestOlderClustersGetNoCompressedGroup(t *testing.T) {
-	withDigests, onlyCompressed := scripted(2), &fsm.Group{Compress: true, Submissions: []fsm.Grouped{grouped("ana", "a", sweep(1))}}
+	withDigests := scripted(2)
+	onlyCompressed := &fsm.Group{Compress: true, Submissions: []fsm.Grouped{grouped("ana", "a", sweep(1))}}
 	withDigests.Compress = false
 	for _, g := range []*fsm.Group{withDigests, onlyCompressed} {
 		if _, err := fsm.Fit(g, fsm.Version9); !errors.Is(err, fsm.ErrNotYet) {

@@ -101,10 +101,12 @@ func candidatesOf(runs []*Results) map[string]candidate {
 func guess(runs []*Results, goal Goal, refuted func(name string, p Pattern) bool) Ranking {
 	all := candidatesOf(runs)
 	names := slices.Sorted(maps.Keys(all))
-	eligible, most := map[string]bool{}, 0
+	eligible := map[string]bool{}
+	most := 0
 	for _, name := range names {
 		if own := Goal(metricname.GuessGoal(name)); own != "" && (goal == "" || own == goal) {
-			eligible[name], most = true, max(most, all[name].measured)
+			eligible[name] = true
+			most = max(most, all[name].measured)
 		}
 	}
 	next := func() (string, Goal) {
@@ -156,7 +158,8 @@ func (v View) SearchRanking(b *Batch) Ranking {
 	if now := v.GuessRanking(b.Spec.ProjectName(), results, ""); now.Metric == r.Metric {
 		r.Skipped = now.Skipped
 	}
-	r.Guessed, r.Fallback = true, results.IsFallback(r.Metric)
+	r.Guessed = true
+	r.Fallback = results.IsFallback(r.Metric)
 	return r
 }
 

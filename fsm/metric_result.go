@@ -57,7 +57,8 @@ func (e *Experiment) ResultFor(metric string, goal Goal) RunResult {
 	if m == nil {
 		return r
 	}
-	r.Metric, r.Diverged = m.Name, r.Diverged || (m.Diverged != nil && !m.Unmeasured)
+	r.Metric = m.Name
+	r.Diverged = r.Diverged || (m.Diverged != nil && !m.Unmeasured)
 	if value := m.Figure(string(goal)); !r.Diverged && e.Invalid.IsZero() && !math.IsInf(value, 0) {
 		r.Value = value
 	}

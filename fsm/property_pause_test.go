@@ -121,7 +121,8 @@ func (w *witness) pauses(v fsm.View, e *fsm.Experiment) {
 // resumeRecordChanged accepts the changes that a verdict makes to an experiment that has ended.
 func (w *witness) resumeRecordChanged(v fsm.View, id uint64) {
 	if e, known := w.ended[id]; known {
-		e.Discount, e.ModifyIndex = v.Experiment(id).Discount, v.Experiment(id).ModifyIndex
+		e.Discount = v.Experiment(id).Discount
+		e.ModifyIndex = v.Experiment(id).ModifyIndex
 		w.ended[id] = e
 	}
 }

@@ -18,7 +18,8 @@ func (d draws) treeEntry() fsm.Entry {
 	name := fsm.DatasetName{Owner: "ana", Name: rapid.SampledFrom([]string{"pets", "pets", "twin"}).Draw(d.T, "dataset")}
 	version, environment := fmt.Sprint("v", 1+d.pick("version", 3)), fmt.Sprint("e", d.pick("environment", 2))
 	tree := rapid.SampledFrom([]string{version, version, environment}).Draw(d.T, "tree")
-	node, yes := d.node(), d.pick("yes", 2) == 0
+	node := d.node()
+	yes := d.pick("yes", 2) == 0
 	user := rapid.SampledFrom([]string{"ana", "ana", "ana", "bob"}).Draw(d.T, "user")
 	submit := withCode(fmt.Sprint("code ", version), 3*mib, uint64(d.pick("shared", 3))*mib)
 	if dataset := d.view.Dataset(name); dataset != nil {

@@ -30,7 +30,8 @@ func (v View) Queue() []*Queued { return v.QueueWith(nil) }
 func (v View) QueueWith(more *Batch) []*Queued { return v.redactQueue(v.whole().ordered(more)) }
 
 func (v View) ordered(more *Batch) []*Queued {
-	all, now := v.waiting(more), v.Time()
+	all := v.waiting(more)
+	now := v.Time()
 	queue := make([]*Queued, len(all))
 	for i := range all {
 		queue[i] = &all[i]
@@ -60,10 +61,13 @@ func (v View) ordered(more *Batch) []*Queued {
 // waiting returns the pending experiments by priority and place, followed by those of the batch
 // more.
 func (v View) waiting(more *Batch) []Queued {
-	all, now, forecasts := make([]Queued, v.pending), v.Time(), v.Forecaster()
+	all := make([]Queued, v.pending)
+	now := v.Time()
+	forecasts := v.Forecaster()
 	ranker := v.Ranker()
 	var last rankedForecast
-	i, ofBatch := 0, uint64(0) // the batch whose experiments share last
+	i := 0
+	ofBatch := uint64(0) // the batch whose experiments share last
 	v.queue.from(firstOf(Pending))(func(at place, q queueEntry) bool {
 		if i == len(all) {
 			return false
@@ -73,7 +77,8 @@ func (v View) waiting(more *Batch) []Queued {
 			last.length = ranker.queuedLength(&q, last)
 		}
 		all[i].fill(at, &q, now)
-		all[i].Forecast, all[i].length = last.Forecast, last.length
+		all[i].Forecast = last.Forecast
+		all[i].length = last.length
 		i++
 		ofBatch = q.batchID
 		if q.distinct {
@@ -106,7 +111,8 @@ func (a turn) compare(b turn) int {
 // orderPriority sorts the experiments of one priority: it sorts each user's experiments separately
 // and then merges these lists. shares is nil without fair share.
 func orderPriority(queue []*Queued, shares *Shares) {
-	unsorted, turns := slices.Clone(queue), make([]turn, 0, len(queue))
+	unsorted := slices.Clone(queue)
+	turns := make([]turn, 0, len(queue))
 	// Only moved experiments are out of order.
 	slices.SortFunc(unsorted, func(a, b *Queued) int { return cmp.Compare(a.ID, b.ID) })
 	var lines [][]turn
@@ -140,7 +146,8 @@ func (r ownRank) position() int { return int(uint32(r)) }
 
 // byPerson returns the ranks of each user's experiments.
 func byPerson(queue []*Queued) (lines [][]ownRank) {
-	byUser, byWorkload := map[string]int{}, map[Workload]int{}
+	byUser := map[string]int{}
+	byWorkload := map[Workload]int{}
 	line := 0
 	for i, q := range queue {
 		if i == 0 || q.Workload != queue[i-1].Workload {
@@ -195,7 +202,8 @@ func setKeys(line []turn, queue []*Queued, shares *Shares) {
 			continue
 		}
 		if q.Workload != last {
-			last, ofProject = q.Workload, int64(shareOf(shares.Projects, q.Workload.Value().project).GPUTime/1000/projectPart)
+			last = q.Workload
+			ofProject = int64(shareOf(shares.Projects, q.Workload.Value().project).GPUTime / 1000 / projectPart)
 		}
 		t.key *= min(1<<35, used+ofProject)
 		used += q.Slots * seconds(turnCost)
@@ -226,17 +234,21 @@ func merge(lines [][]turn, turns, spare []turn) []turn {
 	if len(lines) == 1 {
 		return turns
 	}
-	half, n := len(lines)/2, 0
+	half := len(lines) / 2
+	n := 0
 	for _, line := range lines[:half] {
 		n += len(line)
 	}
-	a, b := append(spare[:0], merge(lines[:half], turns[:n], spare)...), merge(lines[half:], turns[n:], spare[n:])
+	a := append(spare[:0], merge(lines[:half], turns[:n], spare)...)
+	b := merge(lines[half:], turns[n:], spare[n:])
 	all := turns[:0] // the write position never overtakes b
 	for len(a) > 0 && len(b) > 0 {
 		if a[0].compare(b[0]) > 0 {
-			all, b = append(all, b[0]), b[1:]
+			all = append(all, b[0])
+			b = b[1:]
 		} else {
-			all, a = append(all, a[0]), a[1:]
+			all = append(all, a[0])
+			a = a[1:]
 		}
 	}
 	copy(turns[len(all):], a)

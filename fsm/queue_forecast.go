@@ -51,7 +51,8 @@ func (f *Forecaster) nearest(b *Batch) *forecast.History {
 	if b == f.lastBatch {
 		return f.last
 	}
-	f.lastBatch, f.last = b, f.historyOf(b, forecast.BasisSweep)
+	f.lastBatch = b
+	f.last = f.historyOf(b, forecast.BasisSweep)
 	if f.last != nil || b.Spec.Interactive {
 		return f.last
 	}
@@ -127,7 +128,8 @@ func (f *Forecaster) queued(q *queueEntry) rankedForecast {
 		p = f.rankedForecastOf(q.experiment, q.batch)
 		f.singles[key] = p
 	}
-	f.lastSingle, f.lastForecast = key, p
+	f.lastSingle = key
+	f.lastForecast = p
 	return p
 }
 

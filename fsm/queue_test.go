@@ -150,18 +150,24 @@ func TestOmittingTheTimeLimitGainsNothing(t *testing.T) {
 		}
 	}), 0, 8)
 	rapid.Check(t, func(t *rapid.T) {
-		earlier, others, usual := runs.Draw(t, "earlier"), runs.Draw(t, "others"), lengths.Draw(t, "usual")
+		earlier := runs.Draw(t, "earlier")
+		others := runs.Draw(t, "others")
+		usual := lengths.Draw(t, "usual")
 		consistent, interactive := rapid.Bool().Draw(t, "consistent"), rapid.Bool().Draw(t, "interactive")
 		resumable := !interactive && rapid.Bool().Draw(t, "resumable")
 		position := func(limit time.Duration) int {
 			l := foundedAs(t, fsm.Newest)
 			for _, r := range earlier {
 				if consistent {
-					r.user, r.wait = "ana", usual
+					r.user = "ana"
+					r.wait = usual
 				}
 				l.runFor(l.submitFor(r.user, 1, r.limit), r.wait)
 			}
-			id := l.submitFor("ana", 1, limit, func(s *fsm.Spec) { s.Interactive, s.Resumable = interactive, &resumable })
+			id := l.submitFor("ana", 1, limit, func(s *fsm.Spec) {
+				s.Interactive = interactive
+				s.Resumable = &resumable
+			})
 			for _, r := range others {
 				l.now = l.now.Add(r.wait)
 				l.submitFor(r.user, r.times, r.limit)
@@ -179,7 +185,8 @@ func TestOmittingTheTimeLimitGainsNothing(t *testing.T) {
 // change a plain list.
 func TestMovesWorkOnTheOrderThatPeopleSee(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		l, own := foundedAs(t, fsm.Newest), rapid.Bool().Draw(t, "own")
+		l := foundedAs(t, fsm.Newest)
+		own := rapid.Bool().Draw(t, "own")
 		for range 12 {
 			l.submitFor(rapid.SampledFrom([]string{"ana", "bob", "kim"}).Draw(t, "user"), rapid.IntRange(1, 2).Draw(t, "times"), time.Duration(rapid.IntRange(0, 4).Draw(t, "hours"))*time.Hour)
 			owner := l.experiment(rapid.SampledFrom(l.order()).Draw(t, "whose")).User
@@ -190,7 +197,8 @@ func TestMovesWorkOnTheOrderThatPeopleSee(t *testing.T) {
 			ids := rapid.SliceOfNDistinct(rapid.SampledFrom(before), 1, min(3, len(before)), rapid.ID).Draw(t, "moved")
 			moved := slices.DeleteFunc(line(), func(x uint64) bool { return !slices.Contains(ids, x) })
 			rest := slices.DeleteFunc(line(), func(x uint64) bool { return slices.Contains(ids, x) })
-			aheadOfFirst, aheadOfLast := slices.Index(before, moved[0]), slices.Index(before, moved[len(moved)-1])-len(moved)+1
+			aheadOfFirst := slices.Index(before, moved[0])
+			aheadOfLast := slices.Index(before, moved[len(moved)-1]) - len(moved) + 1
 			to := rapid.SampledFrom([]fsm.Where{fsm.Up, fsm.Down, fsm.Top, fsm.Bottom}).Draw(t, "to")
 			at := map[fsm.Where]int{fsm.Up: max(0, aheadOfFirst-1), fsm.Down: min(len(rest), aheadOfLast+1), fsm.Bottom: len(rest)}[to]
 			move := l.state.View().Move(ids, to, 0)

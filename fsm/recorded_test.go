@@ -81,11 +81,16 @@ func replay(t *testing.T, path string) {
 	lines.Buffer(nil, fsm.MaxEntry+1)
 	var name string
 	var state *fsm.State
-	compared, index, differs := 0, uint64(0), false
+	compared := 0
+	index := uint64(0)
+	differs := false
 	for lines.Scan() {
 		line := lines.Text()
 		if next, is := strings.CutPrefix(line, "log "); is {
-			name, state, index, differs = next, fsm.New(), 0, false
+			name = next
+			state = fsm.New()
+			index = 0
+			differs = false
 			continue
 		}
 		if want, is := strings.CutPrefix(line, "digest "); is {

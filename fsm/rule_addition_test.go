@@ -8,7 +8,8 @@ import (
 )
 
 func additionCommands() map[string]fsm.Command {
-	token, node := fsm.Token{RecoveryEpoch: 1, Index: 42}, "NODEIDNODEIDNODEIDNODEIDNO"
+	token := fsm.Token{RecoveryEpoch: 1, Index: 42}
+	node := "NODEIDNODEIDNODEIDNODEIDNO"
 	return map[string]fsm.Command{
 		"observe-received":    &fsm.Observe{Token: token, Node: node, Received: "train\nlr\t0.1\t--lr"},
 		"submit-unused":       &fsm.Submit{Spec: fsm.Spec{Project: "p", Unused: []string{"lr"}, ReadsConfig: true}},

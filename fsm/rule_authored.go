@@ -26,7 +26,8 @@ func (t *tx) newAuthored() Authored { return Authored{Author: t.by, CreatedAt: t
 
 func (t *tx) nextRevision(a *Authored) {
 	a.Revision++
-	a.EditedBy, a.EditedAt = t.by, t.now
+	a.EditedBy = t.by
+	a.EditedAt = t.now
 }
 
 // mayRead reports whether the caller may read a project. Roles belong to tokens, so the command

@@ -27,7 +27,8 @@ func (t *tx) setBatchResumed(e *Experiment, resumed bool) {
 // drops the pause requests that rested on a script's name.
 func (t *tx) beginBatchVerdicts() {
 	t.meta.Version = Version18 // the calls below must apply the new rule
-	v, startedOver := t.view(), map[uint64]bool{}
+	v := t.view()
+	startedOver := map[uint64]bool{}
 	for _, e := range slices.Collect(v.Experiments()) {
 		for a := range v.Attempts(e.ID) {
 			if a.Verdict != "" {

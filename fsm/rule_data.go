@@ -80,7 +80,8 @@ func (v View) ReplaceLocalData(s *Spec, version Input, root string) (replaced []
 		}) {
 			continue
 		}
-		version.Path, version.Sub = at, strings.TrimPrefix(dir[len(root):], "/")
+		version.Path = at
+		version.Sub = strings.TrimPrefix(dir[len(root):], "/")
 		s.Inputs, replaced = append(others, version), append(replaced, dir)
 	}
 	s.LocalData = slices.DeleteFunc(slices.Clone(s.LocalData), func(dir string) bool { return slices.Contains(replaced, dir) })
@@ -114,14 +115,18 @@ func (t *tx) chooseDataset(e *Experiment, c DatasetChoice) message.Message {
 		if in.Tree != chosen.Tree {
 			history = append(history, message.New("data.read_version", "attempt", e.Attempts, "dataset", in.Dataset, "version", in.Version))
 		}
-		s.Inputs[i].Tree, s.Inputs[i].Version, used = chosen.Tree, chosen.Version, true
+		s.Inputs[i].Tree = chosen.Tree
+		s.Inputs[i].Version = chosen.Version
+		used = true
 	}
 	for _, dir := range v.ReplaceLocalData(&s, chosen, cmp.Or(c.Replaces, d.Path)) {
-		history, used = append(history, message.New("data.read_directory", "attempt", e.Attempts, "path", dir)), true
+		history = append(history, message.New("data.read_directory", "attempt", e.Attempts, "path", dir))
+		used = true
 	}
 	if !used && t.meta.version() >= Version19 && s.hasRoomAt(c.Replaces) {
 		chosen.Path = c.Replaces
-		s.Inputs, used = append(s.Inputs, chosen), true
+		s.Inputs = append(s.Inputs, chosen)
+		used = true
 	}
 	if !used {
 		return message.New("data.not_used", "experiment", e.ID, "dataset", d.DatasetName)
@@ -139,7 +144,8 @@ func (s *Spec) hasRoomAt(dir string) bool {
 // Unrequested returns the dataset in which a path lies, if an experiment's user may use it and the
 // experiment does not. Otherwise it returns nil.
 func (v View) Unrequested(e *Experiment, name string) *Dataset {
-	d, s := v.DatasetAt(e.User, name), v.Spec(e)
+	d := v.DatasetAt(e.User, name)
+	s := v.Spec(e)
 	if d == nil || !s.hasRoomAt(d.Path) || slices.ContainsFunc(s.Inputs, func(in Input) bool { return v.refersTo(in, d.DatasetName) }) {
 		return nil
 	}

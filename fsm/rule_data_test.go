@@ -74,7 +74,8 @@ func TestANewDatasetReplacesLocalData(t *testing.T) {
 	l := foundedAs(t, fsm.Newest)
 	submit := func(user, dir, at string) uint64 {
 		s := sweep(1)
-		s.LocalData, s.Places = []string{dir}, map[string]string{dir: at}
+		s.LocalData = []string{dir}
+		s.Places = map[string]string{dir: at}
 		return l.as(user, &fsm.Submit{Spec: s}, "").Experiments[0]
 	}
 	elsewhere := submit("ana", "/data2", "images")
@@ -102,11 +103,14 @@ func TestANewDatasetReplacesLocalData(t *testing.T) {
 }
 
 func TestTheCopyOfAKitCountsAsAUseOfItsEnvironment(t *testing.T) {
-	l, s := treeLab(t), sweep(2)
-	s.Command, s.Config = nil, "epochs: 1\n"
+	l := treeLab(t)
+	s := sweep(2)
+	s.Command = nil
+	s.Config = "epochs: 1\n"
 	ids := l.ok(&fsm.Submit{Spec: s}).Experiments
 	tree := datasetTree("venv")
-	tree.Kind, tree.Path = fsm.TreeEnvironment, "/kit/.venv"
+	tree.Kind = fsm.TreeEnvironment
+	tree.Path = "/kit/.venv"
 	l.ok(&fsm.RegisterTree{Tree: tree, Node: "a"})
 	l.ok(&fsm.CopyKit{Batch: ids[0], Code: "c", Tree: "venv"})
 	l.ok(&fsm.Cancel{Experiments: ids[:1]})
@@ -139,7 +143,8 @@ func TestARetryAddsTheDatasetOfAMissingPath(t *testing.T) {
 }
 
 func TestSyncingLastsUntilTheCopyOrAFinalReport(t *testing.T) {
-	l, full := treeLab(t), message.Plain("the disk is full")
+	l := treeLab(t)
+	full := message.Plain("the disk is full")
 	local := &fsm.WantTree{Tree: "v1", Nodes: []string{"b"}, Local: true}
 	for i, step := range []struct {
 		command fsm.Command

@@ -84,10 +84,15 @@ func (e *Experiment) Apply(s *Spec) {
 		s.TimeLimit = e.TimeLimit.Limit
 	}
 	if n := e.Needs; n != nil {
-		s.Device, s.CPUs, s.Memory, s.Where, s.Launcher = n.Device, n.CPUs, n.Memory, n.Where, n.Launcher
+		s.Device = n.Device
+		s.CPUs = n.CPUs
+		s.Memory = n.Memory
+		s.Where = n.Where
+		s.Launcher = n.Launcher
 	}
 	if d := e.Data; d != nil {
-		s.Inputs, s.LocalData = slices.Concat(d.Datasets, slices.DeleteFunc(slices.Clone(s.Inputs), isDataset)), d.LocalData
+		s.Inputs = slices.Concat(d.Datasets, slices.DeleteFunc(slices.Clone(s.Inputs), isDataset))
+		s.LocalData = d.LocalData
 	}
 	s.OnResume = cmp.Or(e.OnResume, s.OnResume)
 	if s.OnResume == OnResumeAuto {

@@ -20,7 +20,8 @@ func (t *tx) afterFault(e *Experiment, a *Attempt) {
 		return
 	}
 	e.Faults++
-	e.Status, e.AvoidNode = Pending, ""
+	e.Status = Pending
+	e.AvoidNode = ""
 	if a.Class != ClassUserError {
 		e.AvoidNode = a.Blamed().Node
 		t.lacks(e, e.AvoidNode, a.Message)

@@ -9,7 +9,8 @@ import (
 )
 
 func takeoverCommands() map[string]fsm.Command {
-	token, node := fsm.Token{RecoveryEpoch: 1, Index: 42}, "NODEIDNODEIDNODEIDNODEIDNO"
+	token := fsm.Token{RecoveryEpoch: 1, Index: 42}
+	node := "NODEIDNODEIDNODEIDNODEIDNO"
 	outlook := &fsm.Outlook{Adds: "--resume", Why: message.New("resume.only_weights"), Try: "-r", Advice: message.New("resume.advice_weights"), Observed: true}
 	return map[string]fsm.Command{
 		"observe-takeover":  &fsm.Observe{Token: token, Node: node, Takeover: &fsm.Takeover{Loaded: true, At: epoch, Inferred: true}},

@@ -27,7 +27,8 @@ func ErrorKey(m message.Message) string {
 // haltSweep holds the pending experiments of a sweep, once, if the attempt has failed like another
 // experiment of the sweep on another machine and none is known to work.
 func (t *tx) haltSweep(e *Experiment, a *Attempt) {
-	v, b := t.view(), *t.batches.get(e.Batch)
+	v := t.view()
+	b := *t.batches.get(e.Batch)
 	isOwnFailure := a.Class == ClassUserError || a.Class == ClassStartFailed
 	if t.meta.version() < Version18 || b.Count == 1 || b.Halted || a.Message.IsZero() || !isOwnFailure {
 		return
@@ -50,7 +51,10 @@ func (t *tx) haltSweep(e *Experiment, a *Attempt) {
 	why := message.New("exit.sweep_halted", "nodes", []string{other.Name, t.nameOf(a.Node)}, "delay", haltFor, "sweep", b.ID, "error", a.Message)
 	for _, id := range pending {
 		sibling := t.experiment(id)
-		sibling.Status, sibling.Halted, sibling.Message, sibling.NotBefore = Held, true, why, t.now.Add(haltFor)
+		sibling.Status = Held
+		sibling.Halted = true
+		sibling.Message = why
+		sibling.NotBefore = t.now.Add(haltFor)
 		t.putExperiment(sibling)
 	}
 }

@@ -141,7 +141,8 @@ func (t *tx) redateTrees(r redating, old tables) {
 		}
 		for _, until := range []*time.Time{&tree.KeepUntil, &tree.RetryUntil} {
 			if latest := r.to.Add(cancelGrace); until.After(latest) {
-				*until, r.moved = latest, true
+				*until = latest
+				r.moved = true
 			}
 		}
 		r.move(&tree.CreatedAt)

@@ -36,7 +36,8 @@ func (s *Spec) Snapshot() string {
 // strikeMismatch records that one machine's part of an attempt has failed with a mismatch. It
 // ignores a report that the machine cannot explain, which then counts as the program's error.
 func (t *tx) strikeMismatch(a *Attempt, node string, kind Mismatch) {
-	e, n := t.view().Experiment(a.Experiment), t.view().Node(node)
+	e := t.view().Experiment(a.Experiment)
+	n := t.view().Node(node)
 	if e.Token != a.Token || n == nil {
 		return
 	}

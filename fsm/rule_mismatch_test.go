@@ -71,7 +71,8 @@ func TestADiscardedAttemptPassesNothingOn(t *testing.T) {
 	wantEqual(t, "reason to stop", a.Preempting.String(), "requeued")
 	l.finish(token, fsm.ClassCompleted)
 	next := l.run(1, "a", "a-1")
-	v, e := l.state.View(), l.experiment(1)
+	v := l.state.View()
+	e := l.experiment(1)
 	if a = v.Attempt(next); len(v.Ancestors(a)) > 0 || v.FallsBack(a) != nil || !e.Invalid.IsZero() || e.Earlier != nil || e.Failures > 0 {
 		t.Errorf("the next attempt is affected: %+v of %+v", a, e)
 	}

@@ -36,7 +36,8 @@ func TestDeadTimeIsNotCharged(t *testing.T) {
 			l.now = l.now.Add(worked + silent)
 			l.ok(c.loss(l.state.View()))
 
-			v, want := l.state.View(), fsm.Millis(c.charged.Milliseconds())
+			v := l.state.View()
+			want := fsm.Millis(c.charged.Milliseconds())
 			var usage fsm.Used
 			v.Usage(0, l.now, func(_ fsm.UsageKey, u fsm.Used) { usage.Add(u) })
 			if own := v.UsedBy(l.experiment(1), l.now); usage.GPUTime != want || own.GPUTime != want || own.Waited != 0 {

@@ -65,7 +65,8 @@ func (t *tx) moreMemory(e *Experiment, a *Attempt, spec *Spec) bool {
 		return false
 	}
 	if a.Share > 0 {
-		e.WholeGPU, e.Message = true, message.New("state.goes_to_whole_gpu", "reason", a.Message)
+		e.WholeGPU = true
+		e.Message = message.New("state.goes_to_whole_gpu", "reason", a.Message)
 		return true
 	}
 	had := t.view().Node(p.Node).gpu(p.GPUs[0])
@@ -76,7 +77,9 @@ func (t *tx) moreMemory(e *Experiment, a *Attempt, spec *Spec) bool {
 	if !t.view().hasGPUsOf(least, len(p.GPUs), spec) {
 		return false
 	}
-	e.WholeGPU, e.LeastMemory, e.Message = true, least, message.New("state.goes_to_larger_gpu", "reason", a.Message)
+	e.WholeGPU = true
+	e.LeastMemory = least
+	e.Message = message.New("state.goes_to_larger_gpu", "reason", a.Message)
 	return true
 }
 
@@ -91,7 +94,8 @@ func (g *GPU) IsModel(words string) bool {
 // hasGPUsOf reports whether enough of the machines that a spec allows have count GPUs with at least
 // the given memory.
 func (v View) hasGPUsOf(memory uint64, count int, s *Spec) bool {
-	machines, d := 0, s.Device
+	machines := 0
+	d := s.Device
 	named := v.FindNode(d.Node)
 	for n := range v.Nodes() {
 		isRequested := d.Node == "" || n == named

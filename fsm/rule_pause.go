@@ -14,22 +14,27 @@ func (t *tx) fixTerms(e *Experiment, a *Attempt) {
 		return
 	}
 	v := t.view()
-	resumable, slicing := v.Resumable(e), t.meta.Scheduling.TimeSlicing
+	resumable := v.Resumable(e)
+	slicing := t.meta.Scheduling.TimeSlicing
 	e.AssignedAs = new(e.Priority)
 	// An owner who never asked for pauses, and has borrowed nothing, can still opt out at once.
 	e.StaysResumable = a.Borrowed || (slicing && resumable == ResumableDeclared)
-	a.Served, a.Spent = e.Served, e.Spent
-	a.High, a.Discounted = e.Priority >= High, slicing && resumable.OK()
+	a.Served = e.Served
+	a.Spent = e.Spent
+	a.High = e.Priority >= High
+	a.Discounted = slicing && resumable.OK()
 	a.Proven = a.Discounted && v.verdictOn(e) == VerdictResumed
 }
 
 // dropTerms clears the fields that do not apply to e's status.
 func (e *Experiment) dropTerms() {
 	if e.Status != Running {
-		e.AssignedAs, e.StaysResumable = nil, false
+		e.AssignedAs = nil
+		e.StaysResumable = false
 	}
 	if e.Status.Ended() {
-		e.Paused, e.Spent = nil, 0
+		e.Paused = nil
+		e.Spent = 0
 	}
 }
 
@@ -68,7 +73,8 @@ func (t *tx) dropRequest(a *Attempt) {
 		return
 	}
 	a.Discounted = a.Discounted && !t.view().ignoresPause(a, t.now)
-	a.Pause, a.PauseWithdrawnAt = nil, t.now
+	a.Pause = nil
+	a.PauseWithdrawnAt = t.now
 }
 
 // endsAs returns the class of an attempt that its machine reports as ended with class c. A program
@@ -124,7 +130,9 @@ func (t *tx) countService(e *Experiment, a *Attempt) {
 
 // afterPause requeues a paused experiment, and keeps its newest checkpoint.
 func (t *tx) afterPause(e *Experiment, a *Attempt) {
-	e.Status, e.AvoidNode, e.Message = Pending, "", t.view().pausedFor(a.pausedFor())
+	e.Status = Pending
+	e.AvoidNode = ""
+	e.Message = t.view().pausedFor(a.pausedFor())
 	e.Paused = &Paused{Since: t.now, For: a.pausedFor()}
 	e.Pauses++
 

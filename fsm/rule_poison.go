@@ -14,7 +14,8 @@ const maxDowned = 3
 // blameForLoss records the machine or GPU that was lost with the attempt, and reports whether the
 // experiment has now reached maxDowned.
 func (t *tx) blameForLoss(e *Experiment, a *Attempt) bool {
-	p, lost := a.Blamed(), ""
+	p := a.Blamed()
+	lost := ""
 	switch a.Class {
 	case ClassNodeLost, ClassSupervisorLost:
 		lost = p.Node
@@ -98,7 +99,8 @@ func (t *tx) clearBlame(id uint64, nodes []string) {
 		return
 	}
 	if e.Status == Held && len(e.Downed) >= maxDowned && len(left) < maxDowned {
-		e.Status, e.Message = Pending, message.Message{}
+		e.Status = Pending
+		e.Message = message.Message{}
 	}
 	e.Downed = left
 	t.putExperiment(e)

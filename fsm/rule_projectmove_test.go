@@ -25,7 +25,8 @@ func (l *lab) finishedIn(project, user string) uint64 {
 
 func TestOnlyWholeFinishedBatchesMove(t *testing.T) {
 	l := foundedAs(t, fsm.Newest)
-	alone, swept := l.submit(1)[0], l.submit(3)
+	alone := l.submit(1)[0]
+	swept := l.submit(3)
 	l.refuses(moveTo("q", alone), "project.move_unfinished")
 	l.ok(&fsm.Cancel{Experiments: []uint64{alone, swept[0], swept[1]}})
 	l.refuses(moveTo("q", swept[0]), "project.move_whole_sweep")
@@ -107,7 +108,10 @@ func TestAMoveDeletesNoFilesWithoutNotice(t *testing.T) {
 		c.ok(&fsm.SetProject{Name: project, Keep: &keep})
 	}
 	c.ok(&fsm.SetProject{Name: "month", Metric: ptr("loss"), Goal: ptr(fsm.Min)})
-	better, best, worse, brief := c.ends(.1), c.ends(.2), c.ends(.3), c.ends(.4)
+	better := c.ends(.1)
+	best := c.ends(.2)
+	worse := c.ends(.3)
+	brief := c.ends(.4)
 	c.ok(moveTo("month", best))
 	c.until(100)
 	c.ok(moveTo("month", better, worse))

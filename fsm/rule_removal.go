@@ -130,6 +130,7 @@ func (t *tx) holdIfOwnerRemoved(e *Experiment) {
 		return
 	}
 	if old := t.view().Experiment(e.ID); old == nil || old.Status != Pending {
-		e.Status, e.Message = Held, ownerRemoved(e.User)
+		e.Status = Held
+		e.Message = ownerRemoved(e.User)
 	}
 }

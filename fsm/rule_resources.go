@@ -83,7 +83,8 @@ func (t *tx) afterNeighbor(e *Experiment, node string) {
 		e.NotBefore = t.now.Add(backoff(e.Losses))
 	}
 	e.Losses++
-	e.Status, e.AvoidNode = Pending, node
+	e.Status = Pending
+	e.AvoidNode = node
 }
 
 // knows reports whether the state's version has a class.
@@ -112,7 +113,9 @@ func (c *Finish) in(version int) *Finish {
 		fitted.Mismatch = ""
 	}
 	if version < Version17 {
-		fitted.Class, fitted.Fault, fitted.Usage = c.Class.in(version), false, nil
+		fitted.Class = c.Class.in(version)
+		fitted.Fault = false
+		fitted.Usage = nil
 		if c.Fault && !c.Class.Infrastructure() {
 			fitted.Class = ClassPreempted // so that the experiment is still requeued for free
 		}

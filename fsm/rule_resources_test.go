@@ -50,10 +50,16 @@ func TestAccessIsAudited(t *testing.T)         { accessIsAudited(t) }
 
 func reservationsAddUp(t *testing.T) *lab {
 	l := resourceLab(t)
-	first := l.run(l.submitWith(func(s *fsm.Spec) { s.CPUs, s.Memory = 5, 60<<30 }), "a", "a-0")
+	first := l.run(l.submitWith(func(s *fsm.Spec) {
+		s.CPUs = 5
+		s.Memory = 60 << 30
+	}), "a", "a-0")
 	memory := l.submitWith(func(s *fsm.Spec) { s.Memory = 60 << 30 })
 	cores := l.submitWith(func(s *fsm.Spec) { s.CPUs = 4 })
-	gang := l.submitWith(func(s *fsm.Spec) { s.CPUs, s.Device.Nodes = 4, 2 })
+	gang := l.submitWith(func(s *fsm.Spec) {
+		s.CPUs = 4
+		s.Device.Nodes = 2
+	})
 	for _, c := range []*fsm.Assign{
 		{Experiment: memory, Node: "a", GPUs: []string{"a-1"}},
 		{Experiment: cores, Node: "a", GPUs: []string{"a-1"}},
@@ -63,7 +69,10 @@ func reservationsAddUp(t *testing.T) *lab {
 			t.Errorf("experiment %d beside a reservation: %v", c.Experiment, r.Message)
 		}
 	}
-	l.run(l.submitWith(func(s *fsm.Spec) { s.CPUs, s.Memory = 3, 40<<30 }), "a", "a-1")
+	l.run(l.submitWith(func(s *fsm.Spec) {
+		s.CPUs = 3
+		s.Memory = 40 << 30
+	}), "a", "a-1")
 	l.run(l.submitWith(func(s *fsm.Spec) { s.Device = fsm.Device{Kind: fsm.DeviceCPU} }), "a") // needs no reservation
 	if got := restored(t, snapshot(t, l.state)).View().Reserved("a"); got != (fsm.Resources{CPUs: 8, Memory: 100 << 30}) {
 		t.Errorf("reserved: %+v", got)
@@ -154,7 +163,10 @@ func stallsAreReportedOnce(t *testing.T) *lab {
 // Rank 1 crashes while rank 0 is being stopped for the stall, and its report arrives first.
 func gangStalls(t *testing.T) *lab {
 	l := resourceLab(t)
-	id := l.submitWith(func(s *fsm.Spec) { s.Device.Nodes, s.OnStall = 2, fsm.StallRestart })
+	id := l.submitWith(func(s *fsm.Spec) {
+		s.Device.Nodes = 2
+		s.OnStall = fsm.StallRestart
+	})
 	token := l.runGang(id)
 	l.ok(&fsm.Finish{Token: token, Node: "b", Class: fsm.ClassUserError, Usage: &fsm.ResourceUsage{PeakMemory: 2}})
 	l.ok(&fsm.Finish{Token: token, Node: "a", Class: fsm.ClassStalled, Usage: &fsm.ResourceUsage{PeakMemory: 1}})

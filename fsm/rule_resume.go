@@ -115,7 +115,9 @@ func (t *tx) noteFiles(a *Attempt, c *Start) Result {
 		}
 	}
 	if a.Rank(c.Node) == 0 {
-		a.Restored, a.Clean, a.Addition = c.Restored, c.Clean, c.Addition
+		a.Restored = c.Restored
+		a.Clean = c.Clean
+		a.Addition = c.Addition
 		t.noteFurthest(a)
 	}
 	return ok()
@@ -133,6 +135,7 @@ func (v View) Superseded(a *Attempt) bool {
 
 // Rebooted reports whether a node has booted again since it started its part of an attempt.
 func (v View) Rebooted(a *Attempt, node string) bool {
-	n, p := v.Node(node), a.On(node)
+	n := v.Node(node)
+	p := a.On(node)
 	return n != nil && p != nil && p.BootID != "" && n.BootID != "" && p.BootID != n.BootID
 }

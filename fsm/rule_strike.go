@@ -131,7 +131,10 @@ func (t *tx) addStrike(e *Experiment, node string, s Strike) {
 		return
 	}
 	n := *old
-	s.Experiment, s.Batch, s.Program, s.At = e.ID, e.Batch, t.view().Spec(e).Program(), t.now
+	s.Experiment = e.ID
+	s.Batch = e.Batch
+	s.Program = t.view().Spec(e).Program()
+	s.At = t.now
 	n.Strikes = append(slices.DeleteFunc(slices.Clone(old.Strikes), s.replaces), s)
 	n.Strikes = n.Strikes[max(0, len(n.Strikes)-maxStrikes):]
 	t.put(&n)
@@ -227,8 +230,14 @@ func (c *Excuse) apply(t *tx) Result {
 			t.putExperiment(e)
 			return message.Message{}
 		}
-		e.Status, e.Message, e.Class, e.ExitCode = Pending, message.Message{}, "", nil
-		e.AvoidNode, e.NotBefore, e.StartedAt, e.EndedAt = n.ID, t.now, time.Time{}, time.Time{}
+		e.Status = Pending
+		e.Message = message.Message{}
+		e.Class = ""
+		e.ExitCode = nil
+		e.AvoidNode = n.ID
+		e.NotBefore = t.now
+		e.StartedAt = time.Time{}
+		e.EndedAt = time.Time{}
 		t.putExperiment(e)
 		return message.Message{}
 	})

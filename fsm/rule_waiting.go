@@ -29,7 +29,8 @@ func (t *tx) endWait(e *Experiment, starts time.Time) Millis {
 // waitsSince returns the time since which only the cluster has kept an experiment from starting.
 // waits is false while a dependency blocks it.
 func (v View) waitsSince(e *Experiment) (since time.Time, waits bool) {
-	since, waits = v.queuedAt(e), !v.Spec(e).DefersFiles()
+	since = v.queuedAt(e)
+	waits = !v.Spec(e).DefersFiles()
 	v.Spec(e).parents(func(id uint64, ended func(Status) bool) {
 		p := v.Experiment(id)
 		if p == nil || !ended(p.Outcome()) {

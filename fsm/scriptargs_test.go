@@ -130,7 +130,9 @@ func (a args) attempt(l *lab) (fsm.Token, string) {
 
 func (a args) machine(name string) fsm.Node {
 	n := machine(name, a.number("gpus"))
-	n.CPUSlots, n.BootID, n.NoExec = a.number("cpu"), a.named["boot"], a.has("server-only")
+	n.CPUSlots = a.number("cpu")
+	n.BootID = a.named["boot"]
+	n.NoExec = a.has("server-only")
 	if id := a.named["id"]; id != "" {
 		n.ID = id
 	}

@@ -199,11 +199,13 @@ func submission(t *testing.T, a args) fsm.Command {
 		s.Device.Kind = fsm.DeviceKind(a.named["device"])
 	}
 	s.Device.Nodes = a.number("nodes")
-	s.Interactive, s.Notify = a.has("interactive"), a.list("notify")
+	s.Interactive = a.has("interactive")
+	s.Notify = a.list("notify")
 	if a.has("resumable") {
 		s.Resumable = new(true)
 	}
-	s.Retries, s.After = a.number("retries"), ids(t, a.list("after"))
+	s.Retries = a.number("retries")
+	s.After = ids(t, a.list("after"))
 	s.AfterAny, s.AfterFailure = ids(t, a.list("after_any")), ids(t, a.list("after_failure"))
 	p, err := fsm.ParsePriority(a.named["priority"])
 	if err != nil {

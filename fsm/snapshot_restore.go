@@ -36,11 +36,14 @@ func (s *State) RestoreWith(r io.Reader, runAll func(tasks []func())) error {
 	if err != nil {
 		return err
 	}
-	f, e := newTables(), new(edit)
+	f := newTables()
+	e := new(edit)
 	d := derived{texts: texts{}, newest: map[uint64]Token{}}
 	// Each round reads one block, decodes the previous block, and stores the block before that in
 	// the tables.
-	reading, decoding, storing := &block{}, &block{}, &block{}
+	reading := &block{}
+	decoding := &block{}
+	storing := &block{}
 	for !in.ended || len(decoding.lines)+len(storing.lines) > 0 {
 		tasks := []func(){
 			func() {
@@ -130,7 +133,8 @@ func (r *snapshotReader) header() (uint64, error) {
 
 // fill replaces a block's lines with the next ones.
 func (r *snapshotReader) fill(b *block) error {
-	b.text, b.lines = b.text[:0], b.lines[:0]
+	b.text = b.text[:0]
+	b.lines = b.lines[:0]
 	if r.err != nil {
 		return r.err
 	}

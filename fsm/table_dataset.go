@@ -82,7 +82,8 @@ func (d *Dataset) Input(path string) Input {
 // the version does not exist.
 func (d *Dataset) InputOf(number int, path string) Input {
 	in := d.Input(path)
-	in.Version, in.Tree = cmp.Or(number, in.Version), ""
+	in.Version = cmp.Or(number, in.Version)
+	in.Tree = ""
 	if i := slices.IndexFunc(d.Versions, func(v DatasetVersion) bool { return v.Number == in.Version }); i >= 0 {
 		in.Tree = d.Versions[i].Tree
 	}
@@ -91,7 +92,9 @@ func (d *Dataset) InputOf(number int, path string) Input {
 
 func (d *Dataset) clone() *Dataset {
 	c := *d
-	c.Projects, c.Pins, c.Versions = slices.Clone(d.Projects), slices.Clone(d.Pins), slices.Clone(d.Versions)
+	c.Projects = slices.Clone(d.Projects)
+	c.Pins = slices.Clone(d.Pins)
+	c.Versions = slices.Clone(d.Versions)
 	return &c
 }
 

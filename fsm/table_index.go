@@ -90,7 +90,8 @@ func (f *tables) openPart(a *Attempt, node string) OpenPart {
 	if e := f.experiments.get(a.Experiment); e != nil { // see queueEntry
 		p.Batch = f.batches.get(e.Batch).For(e)
 		if p.Batch != nil {
-			p.Workload, p.Throttled = workloadOf(e, p.Batch), p.Batch.Spec.MaxParallel > 0
+			p.Workload = workloadOf(e, p.Batch)
+			p.Throttled = p.Batch.Spec.MaxParallel > 0
 		}
 	}
 	if n := f.nodes.get(node); n != nil && len(p.GPUs) > 0 {
@@ -129,13 +130,22 @@ type Queued struct {
 
 // fill sets all fields except Forecast and length.
 func (q *Queued) fill(at place, e *queueEntry, now time.Time) {
-	q.Experiment, q.Submission, q.ID, q.Batch, q.Priority, q.Moved = e.experiment, e.batch, at.id, e.batchID, at.priority, e.moved
-	q.Ordinary, q.Slots, q.Workload = e.ordinary, int64(e.slots), e.workload
-	q.Created, q.waited = e.created, max(0, now.Unix()-e.created)
+	q.Experiment = e.experiment
+	q.Submission = e.batch
+	q.ID = at.id
+	q.Batch = e.batchID
+	q.Priority = at.priority
+	q.Moved = e.moved
+	q.Ordinary = e.ordinary
+	q.Slots = int64(e.slots)
+	q.Workload = e.workload
+	q.Created = e.created
+	q.waited = max(0, now.Unix()-e.created)
 }
 
 func (f *Forecaster) queuedOf(e *Experiment, b *Batch, r *Ranker) Queued {
-	p, entry := f.rankedForecastOf(e, b), newQueueEntry(e, b)
+	p := f.rankedForecastOf(e, b)
+	entry := newQueueEntry(e, b)
 	q := Queued{Forecast: p.Forecast, length: r.queuedLength(&entry, p)}
 	q.fill(placeOf(e), &entry, f.view.Time())
 	return q

@@ -17,7 +17,8 @@ func (*Mark) apply(t *tx) Result {
 // schedule survives restarts and leader changes, and so that the digest covers the log index.
 func (t *tx) mark() {
 	if t.meta.version() >= Version17 {
-		t.meta.MarkIndex, t.meta.MarkedAt = t.index, toNano(t.at)
+		t.meta.MarkIndex = t.index
+		t.meta.MarkedAt = toNano(t.at)
 	}
 }
 

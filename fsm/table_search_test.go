@@ -86,8 +86,10 @@ func TestATrialKeepsItsFirstValues(t *testing.T) {
 
 func TestAStoppedTrialEndsNormallyAndIsNotStoppedTwice(t *testing.T) {
 	l := foundedAs(t, fsm.Newest)
-	search, next := aSearch(1), sweep(1)
-	search.Notify, next.After = []string{"https://example.org/hook"}, []uint64{1}
+	search := aSearch(1)
+	next := sweep(1)
+	search.Notify = []string{"https://example.org/hook"}
+	next.After = []uint64{1}
 	l.ok(&fsm.Submit{Spec: search})
 	l.ok(&fsm.Submit{Spec: next})
 	token := l.runTrial(1, "a-0", fsm.Point{0.1, 0})

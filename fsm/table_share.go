@@ -162,7 +162,8 @@ func (v View) Shares(now time.Time) Shares {
 			s.GPUTime += used
 		}
 	}
-	running, nanos := map[Workload]*Share{}, toNano(now)
+	running := map[Workload]*Share{}
+	nanos := toNano(now)
 	for _, p := range v.open.all() {
 		if len(p.GPUs) == 0 {
 			continue
@@ -179,7 +180,8 @@ func (v View) Shares(now time.Time) Shares {
 	for w, sum := range running { // sums are the same in any order
 		s.GPUTime += sum.GPUTime
 		for _, share := range []*Share{shareOf(s.People, w.Value().user), shareOf(s.Projects, w.Value().project)} {
-			share.GPUTime, share.GPUs = share.GPUTime+sum.GPUTime, share.GPUs+sum.GPUs
+			share.GPUTime = share.GPUTime + sum.GPUTime
+			share.GPUs = share.GPUs + sum.GPUs
 		}
 	}
 	return v.redactShares(s)

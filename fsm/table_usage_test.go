@@ -29,7 +29,8 @@ func usage(v fsm.View, now time.Time) string {
 	all := summed(v, now)
 	var lines []string
 	for _, k := range slices.SortedFunc(maps.Keys(all), func(a, b fsm.UsageKey) int { return strings.Compare(fmt.Sprint(a), fmt.Sprint(b)) }) {
-		u, span := all[k], func(m fsm.Millis) string {
+		u := all[k]
+		span := func(m fsm.Millis) string {
 			if m == 0 {
 				return ""
 			}
@@ -59,7 +60,8 @@ func TestUsageBeforeTheUpgrade(t *testing.T) {
 	l.run(1, "a", "a-0")
 	l.run(2, "a", "a-1")
 	l.now = l.now.Add(time.Minute)
-	before, now := summed(l.state.View(), l.now), l.now
+	before := summed(l.state.View(), l.now)
+	now := l.now
 	if len(before) == 0 {
 		t.Fatal("version 5 tells nothing of its attempts")
 	}

@@ -91,18 +91,22 @@ func (e *Experiment) AsRuns() []*Experiment {
 	}
 	list := make([]*Experiment, len(e.Results.Trainings))
 	for i := range list {
-		t, run := &e.Results.Trainings[i], *e
+		t := &e.Results.Trainings[i]
+		run := *e
 		list[i] = &run
-		run.Training, run.Results = t, t.Results
+		run.Training = t
+		run.Results = t.Results
 		if e.Results.HasSeveral() {
 			run.TrainingNumber = i + 1
 			run.Received = e.Results.receivedBy(t)
 		}
 		switch {
 		case t.State == TrainingFinished:
-			run.Status, run.Class = Completed, ClassCompleted
+			run.Status = Completed
+			run.Class = ClassCompleted
 		case t.State == TrainingFailed, t.State == TrainingKilled, e.Status == Completed:
-			run.Status, run.Class = Failed, ClassUserError
+			run.Status = Failed
+			run.Class = ClassUserError
 		}
 	}
 	return list

@@ -105,7 +105,8 @@ func (v View) PartsWithFiles() iter.Seq2[*Attempt, Part] {
 // Freed returns how much disk usage would fall if the files of some experiments were deleted.
 func (v View) Freed(ids []uint64) Disk {
 	var freed Disk
-	batches, trees := map[uint64]int{}, map[string]int{}
+	batches := map[uint64]int{}
+	trees := map[string]int{}
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
 		if e := v.experiments.get(id); e != nil && e.HasFiles() {
 			freed.Runs += e.DiskBytes
@@ -118,7 +119,9 @@ func (v View) Freed(ids []uint64) Disk {
 	var before, after uint64
 	v.codeDisk(nil, func(_ *Batch, bytes uint64) { before += bytes })
 	v.codeDisk(batches, func(_ *Batch, bytes uint64) { after += bytes })
-	freed.Code, before, after = before-min(before, after), 0, 0
+	freed.Code = before - min(before, after)
+	before = 0
+	after = 0
 	v.treeDisk(nil, func(_ *Tree, bytes uint64) { before += bytes })
 	v.treeDisk(trees, func(_ *Tree, bytes uint64) { after += bytes })
 	freed.Environments = before - min(before, after)
@@ -140,7 +143,8 @@ func (d *versionsDisk) add(bytes, shared uint64) uint64 {
 // gives the number of experiments of a batch to treat as deleted.
 func (v View) codeDisk(without map[uint64]int, add func(b *Batch, bytes uint64)) {
 	type snapshot struct{ user, digest string }
-	seen, disks := map[snapshot]bool{}, map[string]versionsDisk{}
+	seen := map[snapshot]bool{}
+	disks := map[string]versionsDisk{}
 	for id, use := range v.codeBatches.all() {
 		b := v.batches.get(id)
 		if s := (snapshot{b.User, b.Spec.Code}); use.kept > without[id] && !seen[s] {

@@ -212,7 +212,8 @@ func (v View) redactShares(s Shares) Shares {
 func (v View) redactQueue(queue []*Queued) []*Queued {
 	for i := 0; v.Restricted() && i < len(queue); i++ {
 		q := queue[i]
-		q.Experiment, q.Submission = v.redactExperiment(q.Experiment), v.redactBatch(q.Submission)
+		q.Experiment = v.redactExperiment(q.Experiment)
+		q.Submission = v.redactBatch(q.Submission)
 	}
 	return queue
 }
@@ -242,7 +243,8 @@ func (v View) redactAudited(a *Audited) *Audited {
 	if !v.Restricted() {
 		return a
 	}
-	shown, alias := *a, ""
+	shown := *a
+	alias := ""
 	shown.Sentence = a.Sentence.Rewrite(func(m message.Message) message.Message {
 		if project := m.Text("project"); v.HidesProject(project) {
 			alias = v.restriction.aliases[project]

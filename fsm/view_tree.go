@@ -166,7 +166,8 @@ func (v View) FindDataset(user, name string) (*Dataset, error) {
 	var names []string
 	for d := range v.Datasets() {
 		if i < 0 && d.Name == name && v.MayUseDataset(user, d) {
-			found, names = d, append(names, d.String())
+			found = d
+			names = append(names, d.String())
 		}
 	}
 	switch len(names) {

@@ -71,7 +71,8 @@ func (n *Node) Banner(ctx context.Context, machines int) (Banner, error) {
 func (n *Node) WaitForLeader(ctx context.Context, say func(message.Message)) error {
 	var shut *cluster.BlockedPort
 	for {
-		changed, state := n.member.LeaderChanged(), n.member.State().Changed()
+		changed := n.member.LeaderChanged()
+		state := n.member.State().Changed()
 		_, known := n.member.Leader()
 		if known && n.member.State().View().Node(n.member.ID()) != nil {
 			if shut != nil {

@@ -37,7 +37,8 @@ func detach(t *testing.T, from string) {
 // A founder whose disk is mounted late resumes as the same member, whether its service or only
 // /etc/fstab names the disk.
 func TestAFounderWaitsForItsDisk(t *testing.T) {
-	disk, data := t.TempDir(), filepath.Join(t.TempDir(), "the data")
+	disk := t.TempDir()
+	data := filepath.Join(t.TempDir(), "the data")
 	if err := os.Mkdir(data, 0o755); err != nil {
 		t.Fatal(err)
 	}

@@ -63,8 +63,10 @@ func (n *Node) Run(ctx context.Context) error {
 			RunsDir: filepath.Join(n.o.DataDir, "runs"), NodeName: n.o.Name, NodeUser: localtoken.Account(), Kit: n.o.Kit, Code: n.code, CodeDir: filepath.Join(n.o.DataDir, "code"),
 		},
 	})
-	n.inputs.API.Locate, n.inputs.Views.Prepare = w.Locate, w.PrepareView
-	n.kit.Code, n.kit.Try = w.KitCode, w.TryKit
+	n.inputs.API.Locate = w.Locate
+	n.inputs.Views.Prepare = w.PrepareView
+	n.kit.Code = w.KitCode
+	n.kit.Try = w.TryKit
 	n.doctor.TestJob = func(ctx context.Context) (string, error) { return w.TestJob(ctx, n.runner.RunOnce) }
 	n.doctor.Host = &doctor.Host{GPUs: n.monitor.Reading, Held: n.holds, NoAccess: n.noAccess}
 	n.doctor.Host.TestGPU = func(ctx context.Context, uuid string, argv []string) (string, []byte, error) {

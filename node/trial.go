@@ -79,7 +79,8 @@ func (n *Node) watchAccess(ctx context.Context) error {
 	hadFailed := n.unable.Load() != nil
 	n.repeatTrial(ctx, n.runner.Supervisor(), retryTrialAfter)
 	for logged := false; hadFailed || !n.noAccess.IsZero(); {
-		changed, why := n.member.State().Changed(), n.cannotRun()
+		changed := n.member.State().Changed()
+		why := n.cannotRun()
 		if !why.IsZero() && !logged {
 			n.o.Logger.ErrorContext(ctx, "this machine cannot run experiments", "problem", why.String())
 		}

@@ -19,7 +19,8 @@ import (
 )
 
 func postponeSaves(o *Options) {
-	o.SmallSave, o.CopyWithin = plan.LargeFile, func(runs.Ref) time.Duration { return time.Hour }
+	o.SmallSave = plan.LargeFile
+	o.CopyWithin = func(runs.Ref) time.Duration { return time.Hour }
 }
 
 func TestRunningJobHasOneCopy(t *testing.T) {
@@ -114,7 +115,8 @@ func TestNewFileIsSentWithoutTheListing(t *testing.T) {
 func TestPowerLossWhileASaveWaits(t *testing.T) {
 	disk := powerloss.New(t)
 	m := &machine{id: "a", dir: disk.Dir, run: runs.Ref{Experiment: 3, Attempt: 1, Node: "a"}}
-	m.run.Token.RecoveryEpoch, m.run.Token.Index = 1, 7
+	m.run.Token.RecoveryEpoch = 1
+	m.run.Token.Index = 7
 	m.change = func(o *Options) {
 		postponeSaves(o)
 		o.Job = func(string) Job { return Job{State: JobRunning} }

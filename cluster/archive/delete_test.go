@@ -53,7 +53,9 @@ func (m *machine) kept(run runs.Ref) []string {
 func TestDeletedFilesStayDeleted(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 3, func(o *Options) { o.Copies = 2 })
-	a, b, away := l.machines["a"], l.machines["b"], l.machines["c"]
+	a := l.machines["a"]
+	b := l.machines["b"]
+	away := l.machines["c"]
 	text := make([]byte, 8<<20)
 	rand.NewChaCha8([32]byte{}).Read(text) //nolint:errcheck // it never fails
 	a.write(t, "last.pt", string(text))

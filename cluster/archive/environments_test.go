@@ -32,7 +32,9 @@ func TestBuiltEnvironmentsAreNotResults(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			tr := newTraining(t, 2)
-			a, b, want := tr.a, tr.machines["b"], map[string]string{"log.txt": "1\n"}
+			a := tr.a
+			b := tr.machines["b"]
+			want := map[string]string{"log.txt": "1\n"}
 			for name, text := range c.installed {
 				a.write(t, path.Join(c.root, name), text)
 				if c.whole {

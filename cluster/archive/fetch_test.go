@@ -177,7 +177,8 @@ func TestCopySeesChangesOfTheOriginal(t *testing.T) {
 }
 
 func TestCopyIntoAFullDisk(t *testing.T) {
-	r, dir := newRun(t), t.TempDir()
+	r := newRun(t)
+	dir := t.TempDir()
 	k := publishes(t, r.o, r.run, SumSHA256)
 	needs.Disk(t, dir, "size=1m")
 	if err := r.Fetch(t.Context(), k, filepath.Join(dir, "into")); !errors.Is(err, ErrWrite) || !errors.Is(err, unix.ENOSPC) {
@@ -217,7 +218,8 @@ func TestSilentMachinesAreGivenUp(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				r := newRun(t)
 				o := r.o
-				o.Cluster, o.Patience = silence{dial: c.dial}, time.Minute
+				o.Cluster = silence{dial: c.dial}
+				o.Patience = time.Minute
 				o.Dir = t.TempDir()
 				r.Archive = openArchive(t, o)
 				k := fsm.Checkpoint{Experiment: 7, Attempt: 2, Token: r.run.Token, Seq: 3, Node: "b", Path: "checkpoints/e1"}

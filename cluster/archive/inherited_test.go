@@ -19,7 +19,8 @@ func TestOnlyReceivedCheckpointsAreReleased(t *testing.T) {
 	})
 	a, b := l.machines["a"], l.machines["b"]
 	b.stop()
-	b.run.Experiment, b.run.Attempt = a.run.Experiment, 2
+	b.run.Experiment = a.run.Experiment
+	b.run.Attempt = 2
 	b.start()
 	large := func(seed byte) string { return string(noise(seed, plan.LargeFile)) }
 	files := map[string]string{
@@ -76,7 +77,8 @@ func TestOnlyReceivedCheckpointsAreReleased(t *testing.T) {
 	}
 	for name, text := range files {
 		_, original := os.Stat(a.path(name))
-		copied, stays := b.copied(a.run, name, text), name != "out/last.pt"
+		copied := b.copied(a.run, name, text)
+		stays := name != "out/last.pt"
 		if (original == nil) != stays || (copied == nil) != stays {
 			t.Errorf("%s: original: %v, copy: %v; want it to stay: %v", name, original, copied, stays)
 		}

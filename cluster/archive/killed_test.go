@@ -130,7 +130,8 @@ func TestMachineDiesWhileCheckpointsAreReplaced(t *testing.T) {
 		// Unknown to the background loops.
 		run := runs.Ref{Token: fsm.Token{RecoveryEpoch: 1, Index: 100 + seed}, Experiment: 100 + seed, Attempt: 1, Node: a.id}
 		s := &saving{machine: &machine{Archive: a.Archive, lab: l, id: a.id, dir: a.dir, run: run}, t: t, dice: dice, size: 1 << (10 + dice.IntN(11)), published: map[uint64]string{}, second: seed%5 > 0}
-		had, copies := uint64(0), 0
+		had := uint64(0)
+		copies := 0
 		for step := range 20 {
 			switch what := dice.IntN(10); {
 			case what < 4:

@@ -115,7 +115,8 @@ func TestPowerLossAfterACheckpointIsPublished(t *testing.T) {
 	eachReboot(disk, func(c powerloss.Crash, m *machine) error {
 		want := map[string]string{}
 		if c.After(published) {
-			want[publish.ManifestPath(1)], want[publish.KeptPath(1, name)] = "manifest", "epoch 1"
+			want[publish.ManifestPath(1)] = "manifest"
+			want[publish.KeptPath(1, name)] = "epoch 1"
 		}
 		if c.After(replaced) {
 			want[name] = "epoch 2"
@@ -154,7 +155,9 @@ func TestPowerLossAfterADuplicateIsRemoved(t *testing.T) {
 	m, err := machineIn(disk.Dir)
 	must(t, err)
 	must(t, m.Close())
-	first, original, weights := m.run, m.path("model.pt"), bytes.Repeat([]byte("w"), plan.LargeFile)
+	first := m.run
+	original := m.path("model.pt")
+	weights := bytes.Repeat([]byte("w"), plan.LargeFile)
 	save := func() {
 		must(t, os.MkdirAll(m.path("."), 0o700))
 		must(t, os.WriteFile(m.path("model.pt"), weights, 0o644))
@@ -165,8 +168,10 @@ func TestPowerLossAfterADuplicateIsRemoved(t *testing.T) {
 	m.run.Token.Index++
 	save()
 
-	second, o := m.run, m.options()
-	o.Cluster, o.Retired = alone{ended: []runs.Ref{first, second}}, func(run runs.Ref) bool { return run == first }
+	second := m.run
+	o := m.options()
+	o.Cluster = alone{ended: []runs.Ref{first, second}}
+	o.Retired = func(run runs.Ref) bool { return run == first }
 	a := openArchive(t, o)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()

@@ -109,7 +109,8 @@ func zipped(t *testing.T, seed byte) string {
 
 func TestTornSaveFallsBack(t *testing.T) {
 	tr := newTraining(t, 2)
-	a, b := tr.a, tr.machines["b"]
+	a := tr.a
+	b := tr.machines["b"]
 	want := map[string]string{"out/best.pt": zipped(t, 1), "out/last.pt": zipped(t, 2), "out/epoch.txt": "1", "log.csv": "epoch\n1\n", "run.sh": "true"}
 	for name, text := range want {
 		a.write(t, name, text)
@@ -129,7 +130,8 @@ func TestTornSaveFallsBack(t *testing.T) {
 	}
 	tr.end(JobKilled)
 	a.start()
-	want["empty"], want["out/link.pt"] = "/", "-> last.pt"
+	want["empty"] = "/"
+	want["out/link.pt"] = "-> last.pt"
 	check := func(where string, m *machine) {
 		got, res, into := tr.restored(t, m)
 		wantFiles(t, where, got, want)
@@ -217,11 +219,13 @@ func TestRestoreWithoutARestorePoint(t *testing.T) {
 	tr.a = tr.machines["a"]
 	b := tr.machines["b"]
 	lost := tr.a.run
-	lost.Token.Index, lost.Attempt = 99, 2
+	lost.Token.Index = 99
+	lost.Attempt = 2
 	if _, err := b.Restore(t.Context(), lost, t.TempDir(), nil); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("a run that its machine lacks: %v", err)
 	}
-	whole, torn := zipped(t, 1), zipped(t, 2)[:1000]
+	whole := zipped(t, 1)
+	torn := zipped(t, 2)[:1000]
 	loose := &snapshot.Snapshot{Run: tr.a.run, Rev: 2} // as an older binary has sent it
 	pins := b.store.Pin()
 	defer pins.Release()
@@ -243,7 +247,8 @@ func TestRestoreWithoutARestorePoint(t *testing.T) {
 
 func TestLinksInsideARun(t *testing.T) {
 	tr := newTraining(t, 2)
-	a, b := tr.a, tr.machines["b"]
+	a := tr.a
+	b := tr.machines["b"]
 	a.write(t, "out/e1/model.ckpt", "weights")
 	for name, target := range map[string]string{
 		"out/last.ckpt": "latest/model.ckpt", "out/latest": "e1", "absolute": "/data/runs/3/work/out/e1/model.ckpt",
@@ -288,7 +293,8 @@ func TestUnusualNamesSurviveTheirMachine(t *testing.T) {
 	}
 	tr.awaitFinal(b)
 	tr.wipe()
-	want["\xff"], want["\xfe"] = "-> \xb0\xa1", "/"
+	want["\xff"] = "-> \xb0\xa1"
+	want["\xfe"] = "/"
 	got, _, _ := tr.restored(t, b)
 	wantFiles(t, "restored", got, want)
 }
@@ -341,7 +347,8 @@ func TestSparseFilesStaySparse(t *testing.T) {
 
 func TestTailsExtendWhatAnotherMachineHasAdopted(t *testing.T) {
 	tr := newTraining(t, 3)
-	run, keeper := tr.a.run, tr.keepers(tr.a.run)[0]
+	run := tr.a.run
+	keeper := tr.keepers(tr.a.run)[0]
 	tr.a.write(t, "train.log", "1\n")
 	tr.awaitPoint(keeper, map[string]string{"train.log": "1\n"})
 	tr.a.stop()
@@ -352,7 +359,8 @@ func TestTailsExtendWhatAnotherMachineHasAdopted(t *testing.T) {
 		must(t, keeper.catalog.AppendTail(run, name, 0, []byte(text)))
 	}
 	adopted := keeper.best(run, snapshot.Quiet).With()
-	adopted.Rev, adopted.Ended = adopted.Rev+1, true
+	adopted.Rev = adopted.Rev + 1
+	adopted.Ended = true
 	must(t, keeper.catalog.Put(adopted))
 	tr.finish(run)
 	tr.remove("a")

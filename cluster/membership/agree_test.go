@@ -7,7 +7,8 @@ import (
 
 func TestAgree(t *testing.T) {
 	right := time.Date(2026, 12, 20, 7, 0, 0, 0, time.UTC)
-	ahead, dead := right.AddDate(11, 0, 0), time.Date(2000, 1, 1, 0, 3, 0, 0, time.UTC)
+	ahead := right.AddDate(11, 0, 0)
+	dead := time.Date(2000, 1, 1, 0, 3, 0, 0, time.UTC)
 	for _, c := range []struct {
 		name     string
 		own      time.Time

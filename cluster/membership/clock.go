@@ -85,7 +85,8 @@ type Reading struct {
 func (c *Clocks) Read(members int, dated time.Time) Reading {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	moment, own := time.Now(), c.Wall().Round(0)
+	moment := time.Now()
+	own := c.Wall().Round(0)
 	var r Reading
 	r.Now, r.Certain = c.agreed(moment, own, members, dated)
 	r.Ahead = map[string]time.Duration{"": own.Sub(r.Now)}
@@ -131,7 +132,8 @@ func agree(own time.Time, all []time.Time, expected time.Time) (now time.Time, m
 		all = all[charged:]
 	}
 	near := func(a, b time.Time) bool { return a.Sub(b).Abs() <= ClockTolerance }
-	middle, agreed := all[(len(all)-1)/2], 0 // any majority includes the median
+	middle := all[(len(all)-1)/2] // any majority includes the median
+	agreed := 0
 	for _, t := range all {
 		if near(t, middle) {
 			agreed++

@@ -166,9 +166,15 @@ func (g *Gossip) Open(o GossipOptions) error {
 		return fmt.Errorf("open gossip: %w", err)
 	}
 	g.listLog = newGossipLog(g.log)
-	g.transport.now, config.Transport, config.Logger = g.whereNow, g.transport, g.listLog
+	g.transport.now = g.whereNow
+	config.Transport = g.transport
+	config.Logger = g.listLog
 	d := delegate{g}
-	config.Delegate, config.Events, config.Conflict, config.Alive, config.Ping = d, d, d, d, d
+	config.Delegate = d
+	config.Events = d
+	config.Conflict = d
+	config.Alive = d
+	config.Ping = d
 	g.queue = &memberlist.TransmitLimitedQueue{NumNodes: g.count, RetransmitMult: config.RetransmitMult}
 	if g.list, err = memberlist.Create(config); err != nil {
 		return fmt.Errorf("open gossip: %w", err)
@@ -178,7 +184,8 @@ func (g *Gossip) Open(o GossipOptions) error {
 }
 
 func gossipConfig(o GossipOptions) *memberlist.Config {
-	c, t := memberlist.DefaultLANConfig(), o.Tuning
+	c := memberlist.DefaultLANConfig()
+	t := o.Tuning
 	c.Name = o.Node
 	c.Label = o.Cluster.ID // keeps clusters apart if an address is reused
 	c.GossipVerifyIncoming, c.GossipVerifyOutgoing = true, true
@@ -188,7 +195,9 @@ func gossipConfig(o GossipOptions) *memberlist.Config {
 	// data directory could claim another node's name, and the mesh verifies the key.
 	c.DeadNodeReclaimTime = 2 * time.Second
 	c.GossipToTheDeadTime = t.ForgetDead
-	c.ProbeInterval, c.GossipInterval, c.PushPullInterval = t.Probe, t.Interval, t.PushPull
+	c.ProbeInterval = t.Probe
+	c.GossipInterval = t.Interval
+	c.PushPullInterval = t.PushPull
 	c.ProbeTimeout = min(c.ProbeTimeout, t.Probe/2)
 	c.TCPTimeout = 5 * time.Second
 	c.UDPBufferSize = 1200 // avoids fragmentation over WireGuard or a VPN

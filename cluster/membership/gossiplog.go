@@ -20,7 +20,8 @@ func (w lineWriter) Write(line []byte) (int, error) {
 		"[ERR] ": slog.LevelWarn, "[ERROR] ": slog.LevelWarn, "[WARN] ": slog.LevelInfo, "[INFO] ": slog.LevelDebug, "[DEBUG] ": slog.LevelDebug,
 	} {
 		if rest, ok := strings.CutPrefix(text, tag); ok {
-			text, level = rest, rank
+			text = rest
+			level = rank
 			break
 		}
 	}

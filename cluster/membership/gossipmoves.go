@@ -30,7 +30,8 @@ func (g *Gossip) describe(m Description) error {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.about, g.told = text, m.Gossip
+	g.about = text
+	g.told = m.Gossip
 	return nil
 }
 

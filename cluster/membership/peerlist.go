@@ -51,7 +51,9 @@ func (r *PeerList) Cluster() (id string, epoch uint64) {
 // or if a member listed it when this node joined or last requested the member list.
 func (r *PeerList) IsMember(node string) bool {
 	r.mu.RLock()
-	state, servers, vouched := r.state, r.servers, r.peers[node]
+	state := r.state
+	servers := r.servers
+	vouched := r.peers[node]
 	r.mu.RUnlock()
 	if state != nil {
 		if n := state.View().Node(node); n != nil {
@@ -65,14 +67,16 @@ func (r *PeerList) IsMember(node string) bool {
 func (r *PeerList) Join(state *fsm.State, servers func(node string) bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.state, r.servers = state, servers
+	r.state = state
+	r.servers = servers
 }
 
 // Set updates the list from the contents of cluster.json.
 func (r *PeerList) Set(f ClusterFile) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.id, r.epoch = f.ID, f.Epoch
+	r.id = f.ID
+	r.epoch = f.Epoch
 	r.peers = map[string]bool{}
 	for _, p := range f.Peers {
 		r.peers[p.ID] = true
@@ -107,10 +111,12 @@ func (r *PeerList) EpochChanged() <-chan struct{} {
 func (r *PeerList) Newer() string {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	newest, epoch := "", r.epoch
+	newest := ""
+	epoch := r.epoch
 	for id, m := range r.met {
 		if m.epoch > epoch {
-			newest, epoch = id, m.epoch
+			newest = id
+			epoch = m.epoch
 		}
 	}
 	return newest

@@ -8,7 +8,8 @@ import (
 )
 
 func TestOnlyNewsIsHeard(t *testing.T) {
-	table, now := newHealthTable(), time.Now()
+	table := newHealthTable()
+	now := time.Now()
 	say := func(kind byte, start, seq uint64, payload string, at time.Time) {
 		table.Hear(Heard{Report{Kind: kind, Start: start, Seq: seq, Node: "n", Payload: []byte(payload)}, at})
 	}
@@ -62,7 +63,8 @@ func FuzzDecodeReport(f *testing.F) {
 }
 
 func TestReplayedReportsAreNoSignOfLife(t *testing.T) {
-	table, then := newHealthTable(), time.Now()
+	table := newHealthTable()
+	then := time.Now()
 	recorded := []Report{
 		{Kind: KindReport, Start: 4, Seq: 70, Applied: 1, Node: "n", Payload: []byte("before its restart")},
 		{Kind: KindState, Start: 5, Seq: 1, Applied: 2, Node: "n", Payload: []byte("free")},

@@ -52,7 +52,8 @@ func defaultSource(list []byte, addresses func(index int) []netip.Addr) (source 
 			continue
 		}
 		var preferred netip.Addr
-		index, metric := 0, uint32(0)
+		index := 0
+		metric := uint32(0)
 		for _, a := range attributes {
 			switch {
 			case a.Attr.Type == syscall.RTA_PREFSRC:
@@ -75,7 +76,8 @@ func defaultSource(list []byte, addresses func(index int) []netip.Addr) (source 
 			}
 		}
 		if preferred.IsValid() {
-			source, best = preferred, metric
+			source = preferred
+			best = metric
 		}
 	}
 	return source

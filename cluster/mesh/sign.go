@@ -18,10 +18,12 @@ func (i *Identity) Sign(purpose, text string) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("encode public key: %w", err)
 	}
-	message, hash := signed(purpose, text), crypto.Hash(0)
+	message := signed(purpose, text)
+	hash := crypto.Hash(0)
 	if _, is := i.key.(*ecdsa.PrivateKey); is {
 		sum := sha256.Sum256(message)
-		message, hash = sum[:], crypto.SHA256
+		message = sum[:]
+		hash = crypto.SHA256
 	}
 	signature, err := i.key.Sign(rand.Reader, message, hash)
 	if err != nil {
@@ -44,7 +46,8 @@ func SignedBy(purpose, text string, signature []byte) (id string, err error) {
 	if err != nil {
 		return "", fmt.Errorf("%w: %w", errSignature, err)
 	}
-	valid, message := false, signed(purpose, text)
+	valid := false
+	message := signed(purpose, text)
 	switch key := key.(type) {
 	case ed25519.PublicKey:
 		valid = ed25519.Verify(key, message, signature)

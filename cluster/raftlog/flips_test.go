@@ -64,7 +64,8 @@ func TestNoBitOfALogFlipsUnnoticed(t *testing.T) {
 	dice := rand.New(rand.NewPCG(1, 2))
 	found, harmless := 0, 0
 	for range 1500 {
-		at, bit := dice.IntN(len(data)), byte(1)<<dice.IntN(8)
+		at := dice.IntN(len(data))
+		bit := byte(1) << dice.IntN(8)
 		data[at] ^= bit
 		if err := os.WriteFile(path, data, 0o600); err != nil {
 			t.Fatal(err)

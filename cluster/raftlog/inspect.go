@@ -116,7 +116,8 @@ func (i inspection) quarantine(raftDir string, log *slog.Logger) error {
 	if i.skipped || len(i.snapshots.bad) == 0 {
 		return nil
 	}
-	dataDir, now := filepath.Dir(raftDir), time.Now()
+	dataDir := filepath.Dir(raftDir)
+	now := time.Now()
 	for _, name := range slices.Sorted(maps.Keys(i.snapshots.bad)) {
 		to, err := Quarantine(dataDir, now, filepath.Join(filepath.Base(raftDir), snapshotDir, name))
 		if err != nil {

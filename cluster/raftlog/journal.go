@@ -94,7 +94,8 @@ func parseJournal(content []byte, last uint64) (entries []*raft.Log, err error) 
 			if e.Index != next && err == nil {
 				err = fmt.Errorf("entry %d is missing", next)
 			}
-			entries, next = append(entries, e), e.Index+1
+			entries = append(entries, e)
+			next = e.Index + 1
 		}
 	}
 	return entries, err
@@ -105,7 +106,9 @@ func parseRecord(b []byte, format *codec.MsgpackHandle) (entries []*raft.Log) {
 	if len(b) < recordHeader-markerSize {
 		return nil
 	}
-	size, sum, body := binary.BigEndian.Uint32(b), binary.BigEndian.Uint32(b[4:]), b[recordHeader-markerSize:]
+	size := binary.BigEndian.Uint32(b)
+	sum := binary.BigEndian.Uint32(b[4:])
+	body := b[recordHeader-markerSize:]
 	if uint64(size) > uint64(len(body)) || recordSum(body[:size]) != sum || codec.NewDecoderBytes(body[:size], format).Decode(&entries) != nil {
 		return nil
 	}

@@ -107,7 +107,8 @@ func TestTheLogIsTheSameAfterAKillAtAnyStep(t *testing.T) {
 			case step == "overwrite" && len(want) > 0: // as a new leader does
 				keep := rapid.IntRange(0, len(want)-1).Draw(t, "keep")
 				must(t, l.Entries.DeleteRange(uint64(keep+1), uint64(len(want))))
-				want, term = want[:keep], term+1
+				want = want[:keep]
+				term = term + 1
 			case step == "kill":
 				next, err := os.MkdirTemp(home, "")
 				must(t, err)

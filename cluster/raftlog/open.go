@@ -64,7 +64,8 @@ func Open(o Options) (_ *Log, err error) {
 	if errors.Is(err, ErrDamaged) && !o.Member {
 		// Startup was interrupted before anything in this log was acknowledged.
 		o.Logger.Warn("recreating an incomplete log", "error", err)
-		found, err = inspection{}, os.RemoveAll(o.Dir)
+		found = inspection{}
+		err = os.RemoveAll(o.Dir)
 		err = errors.Join(err, atomicfile.MkdirAll(o.Dir, 0o700))
 	}
 	if err != nil {

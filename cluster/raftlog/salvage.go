@@ -33,7 +33,9 @@ func Salvage(ctx context.Context, dir string) (*Salvaged, error) {
 	s := &Salvaged{Entries: map[uint64]*raft.Log{}, dir: dir}
 	path := filepath.Join(dir, logFile)
 	found, err := surveyLog(ctx, path, false, func(l *raft.Log) {
-		s.Entries[l.Index], s.Newest, s.Term = l, max(s.Newest, l.Index), max(s.Term, l.Term)
+		s.Entries[l.Index] = l
+		s.Newest = max(s.Newest, l.Index)
+		s.Term = max(s.Term, l.Term)
 	})
 	if errors.Is(err, errInUse) || ctx.Err() != nil {
 		return nil, fmt.Errorf("read the log: %w", err)

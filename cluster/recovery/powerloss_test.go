@@ -46,7 +46,10 @@ func TestPowerLossWhileMovingToARecoveredCluster(t *testing.T) {
 	keys := [][]byte{make([]byte, membership.GossipKeySize)}
 	file := membership.NewFile(disk.Dir)
 	if err := file.Update(func(f *membership.ClusterFile) {
-		f.Phase, f.ID, f.Epoch, f.GossipKeys = membership.PhaseMember, "lab", 1, keys
+		f.Phase = membership.PhaseMember
+		f.ID = "lab"
+		f.Epoch = 1
+		f.GossipKeys = keys
 	}); err != nil {
 		t.Fatal(err)
 	}

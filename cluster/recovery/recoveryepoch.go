@@ -291,7 +291,11 @@ func (e *Epochs) MoveOn(a joinproto.Response) error {
 	err := errors.Join(os.RemoveAll(old), atomicfile.Rename(consensus.Dir(e.Dir), old))
 	if err == nil {
 		err = e.File.Update(func(f *membership.ClusterFile) {
-			f.Phase, f.ID, f.Name, f.Epoch, f.GossipKeys = membership.PhaseJoined, a.ID, a.Name, a.Epoch, a.GossipKeys
+			f.Phase = membership.PhaseJoined
+			f.ID = a.ID
+			f.Name = a.Name
+			f.Epoch = a.Epoch
+			f.GossipKeys = a.GossipKeys
 			f.Peers = membership.Without(a.Peers, e.ID)
 		})
 	}

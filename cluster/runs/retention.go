@@ -88,7 +88,8 @@ func Superseded(v fsm.View, run Ref) (next Ref, ok bool) {
 	if a == nil || a.Class != fsm.ClassPaused || holdsPublished(v, a) {
 		return Ref{}, false
 	}
-	later, e := successors(v, a), v.Experiment(a.Experiment)
+	later := successors(v, a)
+	e := v.Experiment(a.Experiment)
 	if e == nil || !passed(a, later) {
 		return Ref{}, false
 	}

@@ -39,7 +39,8 @@ func withoutEscapes(line []byte) []byte {
 	}
 	out := make([]byte, 0, len(line))
 	for at >= 0 {
-		out, line = append(out, line[:at]...), line[at:]
+		out = append(out, line[:at]...)
+		line = line[at:]
 		end := 2
 		for end < len(line) && (line[end] >= '0' && line[end] <= ';') {
 			end++
@@ -49,7 +50,8 @@ func withoutEscapes(line []byte) []byte {
 		} else if place := escapes().FindIndex(line); place != nil && place[0] == 0 {
 			line = line[place[1]:]
 		} else {
-			out, line = append(out, line[0]), line[1:]
+			out = append(out, line[0])
+			line = line[1:]
 		}
 		at = bytes.IndexByte(line, 0x1b)
 	}

@@ -100,7 +100,8 @@ func (c *camera) shoot(caption string, shown time.Duration) {
 
 // film records for the time took, and plays that in the time shown.
 func (c *camera) film(caption string, shown, took time.Duration) {
-	began, n := time.Now(), shown/frameTime
+	began := time.Now()
+	n := shown / frameTime
 	for i := range n {
 		c.lab.Sleep(c.ctx, time.Until(began.Add(took*i/n)))
 		c.shoot(caption, frameTime)

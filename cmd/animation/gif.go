@@ -37,7 +37,9 @@ func paletteOf(frames []frame) color.Palette {
 	for i, c := range colors {
 		near := func(other color.Color) bool {
 			o := other.(color.RGBA)
-			r, g, b := int(c.R)-int(o.R), int(c.G)-int(o.G), int(c.B)-int(o.B)
+			r := int(c.R) - int(o.R)
+			g := int(c.G) - int(o.G)
+			b := int(c.B) - int(o.B)
 			return r*r+g*g+b*b < 12*12
 		}
 		if len(palette) < 255 && (i < 32 || !slices.ContainsFunc(palette, near)) {

@@ -63,9 +63,11 @@ func startBareRaft(ctx context.Context, self, dir string) (_ *bareRaft, err erro
 	}
 	ctx, cancel := context.WithTimeout(ctx, lab.StartTimeout)
 	defer cancel()
-	try, turn := b.writer(), 0
+	try := b.writer()
+	turn := 0
 	return b, processes.Until(ctx, "a leader", func() (bool, error) {
-		b.leader, turn = "http://"+addresses[turn%3], turn+1
+		b.leader = "http://" + addresses[turn%3]
+		turn = turn + 1
 		return try(ctx) == nil, nil
 	})
 }
@@ -96,7 +98,8 @@ func (b *bareRaft) end() {
 		c.CloseIdleConnections()
 	}
 	for i, p := range b.running {
-		_, _ = b.lines[i].Close(), p.Kill() // it may have exited already
+		_ = b.lines[i].Close()
+		_ = p.Kill() // it may have exited already
 	}
 }
 
@@ -133,7 +136,12 @@ func newBareRaft(file, own string, members []string) (*raft.Raft, error) {
 		return nil, err
 	}
 	c := raft.DefaultConfig()
-	c.LocalID, c.LogOutput, c.LogLevel, c.MaxAppendEntries, c.BatchApplyCh, c.SnapshotInterval = raft.ServerID(own), io.Discard, "OFF", 256, true, time.Hour
+	c.LocalID = raft.ServerID(own)
+	c.LogOutput = io.Discard
+	c.LogLevel = "OFF"
+	c.MaxAppendEntries = 256
+	c.BatchApplyCh = true
+	c.SnapshotInterval = time.Hour
 	var all raft.Configuration
 	for _, m := range members {
 		all.Servers = append(all.Servers, raft.Server{ID: raft.ServerID(m), Address: raft.ServerAddress(m)})

@@ -45,7 +45,9 @@ func startEtcd(ctx context.Context, program, dir string) (_ *etcd, err error) {
 		if err := errors.Join(clientErr, peerErr); err != nil {
 			return nil, err
 		}
-		e.urls, peers, members = append(e.urls, "http://"+client), append(peers, "http://"+peer), append(members, fmt.Sprintf("etcd%d=http://%s", i, peer))
+		e.urls = append(e.urls, "http://"+client)
+		peers = append(peers, "http://"+peer)
+		members = append(members, fmt.Sprintf("etcd%d=http://%s", i, peer))
 	}
 	for i, url := range e.urls {
 		name := "etcd" + strconv.Itoa(i)

@@ -53,7 +53,8 @@ func (p jobsPart) measure(ctx context.Context) error {
 			waitQuiet(ctx, l) // copying and sizing follow each run and count as cost
 			var own, children time.Duration
 			for i, after := range measureAll(l) {
-				own, children = own+after.cpu-before[i].cpu, children+after.children-before[i].children
+				own = own + after.cpu - before[i].cpu
+				children = children + after.children - before[i].children
 			}
 			n := float64(p.jobs)
 			p.b.r.add("jobs", rate, n/took.Seconds())
@@ -86,7 +87,8 @@ func runSweep(ctx context.Context, l *lab.Cluster, jobs int, command ...string) 
 	for _, word := range command {
 		words = append(words, strconv.Quote(word))
 	}
-	c, began := l.Client(leads), time.Now()
+	c := l.Client(leads)
+	began := time.Now()
 	config := fmt.Sprintf("project: short\nfold: %s\nseed: %s\ncvlab:\n  command: [%s]\n  gpus: 1\n", numbers(folds), numbers(jobs/folds), strings.Join(words, ", "))
 	_, err := c.Add(ctx, api.AddRequest{Config: config})
 	l.Mustf(err, "submit a sweep")

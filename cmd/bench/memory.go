@@ -65,7 +65,8 @@ func (p memoryPart) run(ctx context.Context, l *lab.Cluster) {
 		return
 	}
 	leads, _ := l.Leader(ctx)
-	c, began := l.Client(leads), time.Now()
+	c := l.Client(leads)
+	began := time.Now()
 	for i := range p.jobs {
 		_, err := c.Add(ctx, api.AddRequest{Command: []string{"sh", "-c", shortTraining, strconv.Itoa(i)}})
 		l.Mustf(err, "submit a job")
@@ -78,11 +79,13 @@ func (p memoryPart) run(ctx context.Context, l *lab.Cluster) {
 // For mapped files it uses the median, because a release lowers them only briefly.
 func leastMemory(ctx context.Context, l *lab.Cluster) []usageOf {
 	const readings = 15 // 1 s apart; the archive works until 10 s after a run
-	least, mapped := measureAll(l), make([][]float64, len(l.Nodes))
+	least := measureAll(l)
+	mapped := make([][]float64, len(l.Nodes))
 	for range readings {
 		l.Must(backoff.Sleep(ctx, time.Second))
 		for i, now := range measureAll(l) {
-			least[i].own, mapped[i] = min(least[i].own, now.own), append(mapped[i], now.rss-now.own)
+			least[i].own = min(least[i].own, now.own)
+			mapped[i] = append(mapped[i], now.rss-now.own)
 		}
 	}
 	for i := range least {

@@ -54,7 +54,8 @@ func (b *bench) neighborsCommand() *cobra.Command {
 }
 
 func (p neighborsPart) measure(ctx context.Context) error {
-	r, cores := p.b.r, float64(runtime.NumCPU())
+	r := p.b.r
+	cores := float64(runtime.NumCPU())
 	r.figure(row{Part: "neighbors", Name: besideName, Unit: "% of alone on its share", Bars: []bar{{Of: "median", AtLeast: 80}}})
 	r.figure(row{Part: "neighbors", Name: machineName, Unit: "% of the machine", Bars: []bar{{Of: "median", Less: 1}}})
 	r.figure(row{Part: "neighbors", Name: outsideName, Unit: "% of outside cvlab"})
@@ -91,7 +92,10 @@ func (p neighborsPart) outside(ctx context.Context, l *lab.Cluster) float64 {
 	cmd := exec.CommandContext(ctx, p.b.Self, "train", dir)
 	cmd.Dir = dir
 	l.Mustf(cmd.Start(), "start a training")
-	defer func() { _, _ = cmd.Process.Kill(), cmd.Wait() }() // it has exited unless the trial failed
+	defer func() {
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait()
+	}() // it has exited unless the trial failed
 	speed, _ := p.watch(ctx, l, dir)
 	return speed
 }
@@ -110,7 +114,8 @@ func (p neighborsPart) inside(ctx context.Context, l *lab.Cluster) (speed, monit
 func (p neighborsPart) watch(ctx context.Context, l *lab.Cluster, dir string) (speed, monitoring float64) {
 	awaitFile(ctx, l, filepath.Join(dir, "started"))
 	l.Must(backoff.Sleep(ctx, time.Second))
-	began, before := time.Now(), measureAll(l)[0]
+	began := time.Now()
+	before := measureAll(l)[0]
 	l.Must(backoff.Sleep(ctx, p.length))
 	after := measureAll(l)[0]
 	monitoring = (after.cpu + after.children - before.cpu - before.children).Seconds() / time.Since(began).Seconds()

@@ -54,13 +54,17 @@ func (p nodesPart) rest(ctx context.Context, l *lab.Cluster) {
 	leads, _ := l.Leader(ctx)
 	p.b.Logf("nodes: %d joined; the leader is %s", len(l.Nodes), leads.Name)
 	l.Must(backoff.Sleep(ctx, 2*idleSettle))
-	began, before := time.Now(), measureAll(l)
+	began := time.Now()
+	before := measureAll(l)
 	l.Must(backoff.Sleep(ctx, p.length))
-	after, took := measureAll(l), time.Since(began)
+	after := measureAll(l)
+	took := time.Since(began)
 	for i, m := range l.Nodes {
-		role, bars := "follower", []bar(nil)
+		role := "follower"
+		bars := []bar(nil)
 		if m == leads {
-			role, bars = "leader", []bar{{Of: "max", Less: 10}}
+			role = "leader"
+			bars = []bar{{Of: "max", Less: 10}}
 		}
 		p.add(l, role+", idle CPU", "% of a core", 100*(after[i].cpu-before[i].cpu).Seconds()/took.Seconds(), bars...)
 		p.add(l, role+", anonymous memory", "MiB", after[i].own*1e6/(1<<20))

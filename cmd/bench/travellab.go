@@ -117,7 +117,8 @@ func readTree(dir string) error {
 func (t *travelLab) withNodes(ctx context.Context, f func(context.Context, *lab.Cluster)) error {
 	var nodes []*lab.Node
 	err := t.b.withLab(ctx, len(t.hosts), t.network, func(ctx context.Context, l *lab.Cluster) {
-		nodes, t.jobs = l.Nodes, 0
+		nodes = l.Nodes
+		t.jobs = 0
 		for _, m := range nodes[1:] {
 			l.Must(m.Hide(ctx, t.data))
 			if t.environment != "" {

@@ -29,7 +29,9 @@ func TestDataBelowAClosedDirectory(t *testing.T) {
 		return
 	}
 	s := newSharedMachine(t, "adm", "ana")
-	l, adm, ana := s.lab, s.people["adm"], s.people["ana"]
+	l := s.lab
+	adm := s.people["adm"]
+	ana := s.people["ana"]
 	project := filepath.Join(ana.home, "project")
 	for _, dir := range []string{adm.home + "/pets", project} {
 		l.must(os.Mkdir(dir, 0o755))

@@ -35,7 +35,8 @@ func TestContainerFaultMovesTheExperiment(t *testing.T) {
 		}
 	}
 	l := newLabWith(t, []string{"PATH=" + bin + ":/usr/bin:/bin"}, 2, "--cpu-slots", "1")
-	m, none := l.machines[0], 0
+	m := l.machines[0]
+	none := 0
 	run := func(image string) uint64 {
 		return l.submit(m, api.AddRequest(spec.Request{Command: []string{"cvlab", "--help"}, Image: image, GPUs: &none, Retries: &none}))
 	}

@@ -181,7 +181,9 @@ echo sparrow >sub/a.txt; echo K=dummy | tee .env sub/.env >sub/kaggle.json; cvla
 
 // keepsVersionOnRetry checks that a later attempt on another machine gets the version of the first.
 func (l petsLab) keepsVersionOnRetry() {
-	first, second, third := l.machines[0], l.machines[1], l.machines[2]
+	first := l.machines[0]
+	second := l.machines[1]
+	third := l.machines[2]
 	first.must("drain", first.Name)
 	first.must("drain", third.Name)
 	id := l.first(l.sh(`run --dataset pets -- sh -ec 'echo state >last.pt; echo $CVLAB_NODE >>"$0/$CVLAB_EXPERIMENT"

@@ -154,7 +154,8 @@ func (l dataLab) wantReceivedOnce(m *machine, tree string, most int64) {
 
 // register adds the dataset, which succeeds only once its owner can read all of it.
 func (l dataLab) register() petsVersion {
-	source, secret := l.machines[0], filepath.Join(l.dir, "secret")
+	source := l.machines[0]
+	secret := filepath.Join(l.dir, "secret")
 	l.must(os.WriteFile(secret, []byte("only root reads this"), 0o600))
 	if out, err := l.shellOn(source, "cvlab dataset add pets pets"); err == nil || !strings.Contains(out, "secret cannot be read") {
 		l.t.Fatalf("adding an unreadable file: %v\n%s", err, out)
@@ -224,7 +225,9 @@ func (l dataLab) awaitCopy(m *machine, during func(api.TreeHolder)) {
 
 // sweep runs a sweep that starts on the source at once, and on the second machine after its copy.
 func (l dataLab) sweep(v petsVersion) {
-	source, second, third := l.machines[0], l.machines[1], l.machines[2]
+	source := l.machines[0]
+	second := l.machines[1]
+	third := l.machines[2]
 	source.must("drain", third.Name)
 	r := l.training("sweep")
 	r.Config += "seed: [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12]\n"
@@ -252,7 +255,9 @@ func (l dataLab) sweep(v petsVersion) {
 
 // killSource kills the source during the third machine's copy, which the second one completes.
 func (l dataLab) killSource(v petsVersion) {
-	source, second, third := l.machines[0], l.machines[1], l.machines[2]
+	source := l.machines[0]
+	second := l.machines[1]
+	third := l.machines[2]
 	source.must("resume", third.Name)
 	r := l.training("sweep")
 	r.Device = third.Name + ":0"

@@ -23,7 +23,8 @@ func TestDoctorTestsCUDA(t *testing.T) {
 		return
 	}
 	s := newSharedMachine(t, "ana")
-	l, ana := s.lab, s.people["ana"]
+	l := s.lab
+	ana := s.people["ana"]
 	driver := filepath.Join(l.dir, "driver")
 	l.must(os.Mkdir(driver, 0o755))
 	for source, library := range map[string]string{"nvml.c": "libnvidia-ml.so.1", "cuda.c": "libcuda.so.1"} {

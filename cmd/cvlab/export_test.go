@@ -46,7 +46,9 @@ func TestExportAndImport(t *testing.T) {
 	needs.Slow(t)
 	t.Parallel()
 	l := newLab(t, 1, "--cpu-slots", "2")
-	m, nas, src := l.machines[0], filepath.Join(l.dir, "my nas"), t.TempDir()
+	m := l.machines[0]
+	nas := filepath.Join(l.dir, "my nas")
+	src := t.TempDir()
 	const secret, project = "hf_abcdefghijklmnopqrstuvwxyzABCDEFGH", "고양이"
 	l.must(os.WriteFile(filepath.Join(src, "train.sh"), []byte(exportedTraining), 0o755))
 	m.added(t, say("--project %s --gpus 0 --code %s --env HF_TOKEN=%s --set lr=[0.5,0.75] -- sh train.sh {lr}", project, src, secret)...)

@@ -95,7 +95,8 @@ func TestExportKeepsLinksModesAndOrder(t *testing.T) {
 		l.must(os.Remove(exportedFile(t, share, "1", api.ExportCommand)))
 	}
 
-	o, again := newLab(t, 1).machines[0], t.TempDir()
+	o := newLab(t, 1).machines[0]
+	again := t.TempDir()
 	o.expect(t, 0, say("project import %s", share), "6 imported, 0 already imported, 0 skipped")
 	for id := 2; id <= 6; id++ {
 		o.expect(t, 0, say("logs %d", id), fmt.Sprint("run-", id))

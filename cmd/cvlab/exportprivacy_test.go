@@ -49,7 +49,9 @@ func TestSecretsStayHiddenAfterRemovalAndImport(t *testing.T) {
 	needs.Slow(t)
 	t.Parallel()
 	l := newLab(t, 1, "--cpu-slots", "2")
-	m, nas, src := l.machines[0], t.TempDir(), t.TempDir()
+	m := l.machines[0]
+	nas := t.TempDir()
+	src := t.TempDir()
 	bo := m.member(l.tokenOf("bo"))
 	m.setKey("canary-0123456789")
 	l.must(os.WriteFile(filepath.Join(src, "notes.txt"), []byte("canary-0123456789"), 0o644))
@@ -88,7 +90,9 @@ func TestImportAfterARestore(t *testing.T) {
 	needs.Slow(t)
 	t.Parallel()
 	l := newLab(t, 1, "--cpu-slots", "2")
-	old, nas, backup := l.machines[0], t.TempDir(), filepath.Join(l.dir, "lab.backup")
+	old := l.machines[0]
+	nas := t.TempDir()
+	backup := filepath.Join(l.dir, "lab.backup")
 	token := l.tokenOf("bo")
 	old.setKey("canary-0123456789")
 	l.ended(old, old.added(t, "--gpus", "0", "--", "sh", "-c", leakingJob), fsm.Completed)

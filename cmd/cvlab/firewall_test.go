@@ -21,7 +21,9 @@ func TestAMachineBehindAClosedFirewall(t *testing.T) {
 		return
 	}
 	h, hosts := newHosts(t, 3)
-	first, second, closed := hosts[0], hosts[1], hosts[2]
+	first := hosts[0]
+	second := hosts[1]
+	closed := hosts[2]
 	closed.closeFirewall()
 	first.start(nil, "up")
 	h.eventually(30*time.Second, "the first leads", func() bool { return first.cluster().Leader != nil })

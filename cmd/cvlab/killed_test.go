@@ -65,7 +65,8 @@ func TestMachineDiesBetweenCheckpoints(t *testing.T) {
 	self, err := os.Executable()
 	l.must(err)
 	random := dice.New(dice.NewPCG(uint64(kills), 13))
-	lost, behind := 0, map[uint64]int{}
+	lost := 0
+	behind := map[uint64]int{}
 	for round := range kills {
 		victim := l.machines[round%3]
 		ask := l.machines[(round+1)%3]

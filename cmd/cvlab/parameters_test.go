@@ -48,7 +48,8 @@ func detailOf(t *testing.T, m *machine, id string) (d api.Detail) {
 
 // What is shown as a run's parameters is what its program received.
 func storyParameters(t *testing.T, l *lab, m *machine) {
-	python, dir := needs.Python(t, "argparse"), t.TempDir()
+	python := needs.Python(t, "argparse")
+	dir := t.TempDir()
 	l.must(os.WriteFile(filepath.Join(dir, "train.py"), []byte(parsingScript), 0o644))
 	run := []string{"--project", "received", "--gpus", "0", "--code", dir, "--env", "PASSPHRASE=not-for-others"}
 	first := m.added(t, append(run, "--", python, "train.py", "--lr", "1e-2")...)

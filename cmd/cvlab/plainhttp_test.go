@@ -53,7 +53,8 @@ for call in ("curl -s %s/api/devices/heartbeat", "curl -s -X POST %s/api/project
     print(shell(json.loads(shell(call % server))["curl"] + " -fsS"))
 `, node.Host.Addr(), "CVLAB_TOKEN="+ana.Token+" "+ana.Login)
 	cmd := exec.CommandContext(t.Context(), argv[0], argv[1:]...)
-	cmd.Dir, cmd.Env = t.TempDir(), []string{"PATH=" + bin + ":" + os.Getenv("PATH"), "HOME=" + bin}
+	cmd.Dir = t.TempDir()
+	cmd.Env = []string{"PATH=" + bin + ":" + os.Getenv("PATH"), "HOME=" + bin}
 	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "added 1 as ana\n") {
 		t.Errorf("%v\n%s", err, out)
 	}

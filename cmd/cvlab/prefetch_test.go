@@ -16,7 +16,9 @@ func TestAWaitingRunShowsItsCopy(t *testing.T) {
 	t.Parallel()
 	args := []string{"--sim-gpus", "1", "--transfer-rate", "1MiB"}
 	l := dataLab{privateDisks: newPrivateDisksWith(t, diskOptions{args: args}), dataScale: dataScale{large: 128 << 20, patience: time.Minute}}
-	source, target, other := l.machines[0], l.machines[1], l.machines[2]
+	source := l.machines[0]
+	target := l.machines[1]
+	other := l.machines[2]
 	l.dir = filepath.Join(l.localOf(source), "pets")
 	l.create()
 	l.mustOn(source, "cvlab dataset add pets pets; cvlab run --dataset pets --device m2 -- true")

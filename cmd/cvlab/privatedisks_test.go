@@ -178,7 +178,9 @@ func (p privateDisks) wipe(m *machine) {
 func TestAScriptResumesWithoutASharedDisk(t *testing.T) {
 	t.Parallel()
 	l := newPrivateDisks(t, false, nil, "--cpu-slots", "1")
-	first, second, third := l.machines[0], l.machines[1], l.machines[2]
+	first := l.machines[0]
+	second := l.machines[1]
+	third := l.machines[2]
 	first.must("drain", second.Name)
 	first.must("drain", third.Name)
 	id := l.submit(first, api.AddRequest{Device: "cpu", Command: []string{"sh", "-c", `

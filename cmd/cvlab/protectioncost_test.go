@@ -56,7 +56,8 @@ func (l costLab) countBytes() (report func(saved, ended int)) {
 		}
 		return sum
 	}
-	wrote, sent := written(), loopbackMiB(l.b)
+	wrote := written()
+	sent := loopbackMiB(l.b)
 	return func(saved, ended int) {
 		l.b.ReportMetric((written()-wrote-float64(ended))/float64(saved), "written/saved")
 		l.b.ReportMetric((loopbackMiB(l.b)-sent)*(1<<20)/float64(saved), "sent/saved")
@@ -67,7 +68,9 @@ func (l costLab) countBytes() (report func(saved, ended int)) {
 // saves 1 GB every two minutes with the default bound.
 func benchmarkPeriodicSaves(b *testing.B) {
 	const first, counted = 2, 10
-	l, size, period := newCostLab(b, 4), *costScale*100_000_000, time.Duration(*costScale)*12*time.Second
+	l := newCostLab(b, 4)
+	size := *costScale * 100_000_000
+	period := time.Duration(*costScale) * 12 * time.Second
 	l.runSaves(size, period, first+counted+1, new(spec.Duration(5*period)))
 	l.await(fmt.Sprint("saved-", first))
 	report := l.countBytes()
@@ -78,7 +81,8 @@ func benchmarkPeriodicSaves(b *testing.B) {
 // benchmarkFrequentSaves counts a whole run, with its first and its final copies.
 func benchmarkFrequentSaves(b *testing.B) {
 	const saves = 24
-	l, size := newCostLab(b, 4), *costScale*32<<20
+	l := newCostLab(b, 4)
+	size := *costScale * 32 << 20
 	report := l.countBytes()
 	l.runSaves(size, 2500*time.Millisecond, saves, nil)
 	l.await(fmt.Sprint("saved-", saves))
@@ -184,7 +188,8 @@ func benchmarkTraining(b *testing.B) {
 		terminal := l.await(done).Sub(began)
 		l.must(os.Remove(filepath.Join(l.witness, done)))
 
-		before, began := l.cpuOf(l.machines[0]), time.Now()
+		before := l.cpuOf(l.machines[0])
+		began = time.Now()
 		l.submit(l.machines[0], api.AddRequest{Command: []string{"/usr/bin/python3", "-c", script}})
 		time.Sleep(terminal * 9 / 10) // polling would cost the training
 		queued := l.await(done).Sub(began)

@@ -141,7 +141,8 @@ func TestHostNamesAndReverseProxy(t *testing.T) {
 	login.env = append([]string{"CVLAB_TOKEN=" + l.tokenOf("ana")}, ana.env...)
 	login.must("login", certified) // without asking to confirm a fingerprint
 	login.must("login", proxy)
-	project, large := t.TempDir(), make([]byte, 2<<20)
+	project := t.TempDir()
+	large := make([]byte, 2<<20)
 	_, err = rand.Read(large)
 	l.must(err)
 	l.must(os.WriteFile(project+"/table.py", fmt.Appendf(nil, "%x", large), 0o644))
@@ -149,10 +150,12 @@ func TestHostNamesAndReverseProxy(t *testing.T) {
 	follow, cancel := ana.command("run", "--follow", "--", "sh", "train.sh", l.dir+"/go")
 	defer cancel()
 	var errs strings.Builder
-	follow.Dir, follow.Stderr = project, &errs
+	follow.Dir = project
+	follow.Stderr = &errs
 	output, err := follow.StdoutPipe()
 	l.must(errors.Join(err, follow.Start()))
-	lines, streamed := bufio.NewScanner(output), false
+	lines := bufio.NewScanner(output)
+	streamed := false
 	for !streamed && lines.Scan() {
 		streamed = lines.Text() == fmt.Sprint(2*len(large))
 	}

@@ -59,7 +59,8 @@ func TestRealFrameworksAgreeOnTheBest(t *testing.T) {
 			}
 			previous := 0.0
 			for i, run := range table.Runs {
-				want, got := verdictOf(t, m.client(), run.ID), run.Result
+				want := verdictOf(t, m.client(), run.ID)
+				got := run.Result
 				if want.Value < previous {
 					t.Errorf("run %d has rank %d, but the framework found it better than the one before", run.ID, i+1)
 				}

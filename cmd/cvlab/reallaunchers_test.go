@@ -41,7 +41,8 @@ main()
 }
 
 func TestRealLaunchers(t *testing.T) {
-	frameworks, dir := needs.Frameworks(t), t.TempDir()
+	frameworks := needs.Frameworks(t)
+	dir := t.TempDir()
 	for name, text := range launcherFiles {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
 			t.Fatal(err)

@@ -40,7 +40,8 @@ func (s *wandbService) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		from = unzipped
 	}
 	data, _ := io.ReadAll(from) // a partial request matches nothing
-	body, response := string(data), `{"data": {"serverInfo": {"features": [], "messages": []}}}`
+	body := string(data)
+	response := `{"data": {"serverInfo": {"features": [], "messages": []}}}`
 	switch {
 	case strings.HasSuffix(r.URL.Path, "/file_stream") && strings.Contains(body, "wandb-history.jsonl") && strings.Contains(body, "val/acc"):
 		s.uploaded.Store(true)
@@ -71,7 +72,8 @@ func curvesOf(t *testing.T, m *machine, id uint64) (curves []string) {
 }
 
 func TestRealWandb(t *testing.T) {
-	frameworks, service := needs.Frameworks(t), new(wandbService)
+	frameworks := needs.Frameworks(t)
+	service := new(wandbService)
 	server := httptest.NewServer(service)
 	defer server.Close()
 	env := []string{"WANDB_BASE_URL=" + server.URL, "WANDB_ERROR_REPORTING=false", "HF_HUB_OFFLINE=1", "HF_HUB_DISABLE_TELEMETRY=1", "HOME=" + t.TempDir(), "OMP_NUM_THREADS=1"}
@@ -124,7 +126,8 @@ func TestRealWandb(t *testing.T) {
 	}
 
 	t.Run("live without a key", func(t *testing.T) {
-		gate, outside := filepath.Join(t.TempDir(), "open"), t.TempDir()
+		gate := filepath.Join(t.TempDir(), "open")
+		outside := t.TempDir()
 		id := submit("--env", "GATE="+gate, "--env", "WANDB_DIR="+outside, "--", "python", "plain.py")
 		l.eventually(2*time.Minute, "curves and images on the other node", func() bool { return len(curvesOf(t, other, id)) == len(plain) && images(id) == 9 })
 		wantPlain(t, id)
@@ -136,7 +139,8 @@ func TestRealWandb(t *testing.T) {
 	})
 	t.Run("a run without cvlab", func(t *testing.T) {
 		cmd := exec.CommandContext(t.Context(), filepath.Join(frameworks, "bin", "python"), filepath.Join(code, "plain.py"))
-		cmd.Dir, cmd.Env = t.TempDir(), append(slices.Clone(env), "WANDB_MODE=offline")
+		cmd.Dir = t.TempDir()
+		cmd.Env = append(slices.Clone(env), "WANDB_MODE=offline")
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Fatalf("%v\n%s", err, out)
 		}

@@ -123,7 +123,8 @@ func (m *machine) projectSettings(name string) map[string]any {
 			for _, reader := range p.Readers {
 				readers = append(readers, reader)
 			}
-			project["private"], project["readers"] = p.Private, readers
+			project["private"] = p.Private
+			project["readers"] = readers
 		}
 	}
 	return project
@@ -133,7 +134,8 @@ func (m *machine) projectSettings(name string) map[string]any {
 // one attempt, with the logs of all attempts, and with the files of earlier ones in .attempts.
 func (l *lab) importedFiles(record releasedRecord, dir fs.FS) map[string]string {
 	l.t.Helper()
-	files, logs := map[string]string{}, []string{}
+	files := map[string]string{}
+	logs := []string{}
 	if config := l.readOptional(dir, "config.yaml"); config != "" {
 		files["config.yaml"] = sha256Hex(config)
 	}

@@ -105,7 +105,8 @@ func (m *machine) wantFormerNames(t *testing.T, ids map[string]uint64) {
 }
 
 func (m *machine) wantMetricNames(input string, id uint64, want metricNames) {
-	l, t := m.lab, m.lab.t
+	l := m.lab
+	t := m.lab.t
 	t.Helper()
 	all, err := m.client().Metrics(t.Context(), id, 0, 0)
 	l.must(err)

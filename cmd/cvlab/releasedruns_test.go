@@ -37,7 +37,8 @@ func (m *machine) wantFiles(want attemptFiles) {
 	t := m.lab.t
 	t.Helper()
 	at := fmt.Sprintf("attempt %d of experiment %d on %s", want.Attempt, want.Experiment, m.Name)
-	c, q := m.client(), client.FilesQuery{ID: want.Experiment, Attempt: want.Attempt}
+	c := m.client()
+	q := client.FilesQuery{ID: want.Experiment, Attempt: want.Attempt}
 	list, err := c.Files(t.Context(), q)
 	if err != nil {
 		t.Fatalf("%s: %v", at, err)

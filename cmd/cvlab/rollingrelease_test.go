@@ -164,7 +164,8 @@ func (l *lab) startLoad() *submissionLoad {
 }
 
 func (s *submissionLoad) submit(ctx context.Context, m *machine, token string) {
-	l, client := s.lab, m.clientOf(token, nil)
+	l := s.lab
+	client := m.clientOf(token, nil)
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
 	var job uint64

@@ -129,7 +129,10 @@ func TestScriptsOutliveTheMachineTheyTalkTo(t *testing.T) {
 		out, err := os.Create(filepath.Join(l.dir, name))
 		l.must(err)
 		defer out.Close()
-		cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = l.dir, ana, out, out
+		cmd.Dir = l.dir
+		cmd.Env = ana
+		cmd.Stdout = out
+		cmd.Stderr = out
 		l.must(cmd.Start())
 		return cmd
 	}

@@ -20,7 +20,9 @@ func (u *person) converse(answer func() string, args ...string) (shown string, c
 	master, slave := pty(u.t)
 	cmd, cancel := u.command(args...)
 	defer cancel()
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = slave, slave, slave
+	cmd.Stdin = slave
+	cmd.Stdout = slave
+	cmd.Stderr = slave
 	if err := cmd.Start(); err != nil {
 		u.t.Fatal(err)
 	}

@@ -69,9 +69,11 @@ func newSharedMachine(t *testing.T, names ...string) *sharedMachine {
 	l.must(os.Mkdir(l.witness, 0o755))
 	s := &sharedMachine{machine: l.machine("m1"), homes: filepath.Join(l.dir, "home"), people: map[string]*person{}}
 	l.must(os.Mkdir(s.homes, 0o755))
-	passwd, group := "root:x:0:0::"+t.TempDir()+":/bin/sh\n", "root:x:0:\n"
+	passwd := "root:x:0:0::" + t.TempDir() + ":/bin/sh\n"
+	group := "root:x:0:\n"
 	for i, name := range names {
-		id, home := 30001+i, filepath.Join(s.homes, name)
+		id := 30001 + i
+		home := filepath.Join(s.homes, name)
 		passwd += fmt.Sprintf("%s:x:%d:%[2]d::%s:/bin/sh\n", name, id, home)
 		group += fmt.Sprintf("%s:x:%d:\n", name, id)
 		l.must(os.Mkdir(home, 0o700))

@@ -38,7 +38,9 @@ func fourPeopleShare(t *testing.T, daemon string) {
 	names := []string{"ana", "bob", "eve", "tim"}
 	s := newSharedMachine(t, append(names, "lab")...)
 	s.up(s.people[daemon])
-	l, ana, tim := s.lab, s.people["ana"], s.people["tim"]
+	l := s.lab
+	ana := s.people["ana"]
+	tim := s.people["tim"]
 	hook, notified := webhook(t)
 	s.must("limit", "set", "--everyone", "--gpus", "1", "--waiting", "1")
 
@@ -113,7 +115,8 @@ func fourPeopleShare(t *testing.T, daemon string) {
 		var got api.UsageSum
 		for _, row := range usage.Rows {
 			if row.User == name {
-				got.Runs, got.GPUSeconds = got.Runs+row.Runs, got.GPUSeconds+row.GPUSeconds
+				got.Runs = got.Runs + row.Runs
+				got.GPUSeconds = got.GPUSeconds + row.GPUSeconds
 			}
 		}
 		if got.Runs != runs || got.GPUSeconds <= 0 {
@@ -239,7 +242,8 @@ func TestHomesOnAFileServerThatRefusesRoot(t *testing.T) {
 		echo 'umask 027; export PATH=$HOME/bin:$PATH' >.profile
 		printf '#!/bin/sh\necho $0\n' | tee bin/tool >venv/bin/tool; chmod +x bin/tool venv/bin/tool; : >venv/pyvenv.cfg
 		echo cats >data/labels; ln -s "$PWD/data" project/data; echo 'cat data/labels' >project/train.sh`, ana.home)
-	fill.Dir, fill.SysProcAttr = "/", &syscall.SysProcAttr{Credential: ana.as}
+	fill.Dir = "/"
+	fill.SysProcAttr = &syscall.SysProcAttr{Credential: ana.as}
 	if out, err := fill.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}

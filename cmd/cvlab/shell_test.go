@@ -74,7 +74,9 @@ func (m *machine) window(args ...string) *window {
 	w := &window{t: t, master: master, cmd: exec.Command(m.lab.program(), args...), ended: make(chan error, 1)}
 	w.resize(24, 80)
 	w.cmd.Env = append(processes.Environment(), "CVLAB_DATA_DIR="+m.Dir, "TERM=xterm-256color")
-	w.cmd.Stdin, w.cmd.Stdout, w.cmd.Stderr = slave, slave, slave
+	w.cmd.Stdin = slave
+	w.cmd.Stdout = slave
+	w.cmd.Stderr = slave
 	w.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
 	m.lab.must(w.cmd.Start())
 	var reading sync.WaitGroup
@@ -175,7 +177,9 @@ func TestShell(t *testing.T) {
 	needs.Slow(t)
 	t.Parallel()
 	l := newLab(t, 3, "--sim-gpus", "1", "--cpu-slots", "4")
-	entry, works, other := l.machines[0], l.machines[1], l.machines[2]
+	entry := l.machines[0]
+	works := l.machines[1]
+	other := l.machines[2]
 	w := entry.window("shell", "--device", works.Name, "--env", "PS1=ready> ", "--", "sh", "-i")
 	w.until("ready> ")
 	w.typeIn("echo $CVLAB_NODE $((40+2)) $TERM; stty size\r")

@@ -33,7 +33,8 @@ commit() { git init -q; git add -A; git -c user.name=a -c user.email=a@example.o
 	cmd.Env = append(processes.Environment(), "CVLAB_DATA_DIR="+m.Dir, "HOME="+home, "PATH="+bin+":"+os.Getenv("PATH"), "PYTHONDONTWRITEBYTECODE=1")
 	cmd.Env = append(cmd.Env, env...)
 	var out, errs bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &errs
+	cmd.Stdout = &out
+	cmd.Stderr = &errs
 	if err := cmd.Run(); err != nil {
 		t.Fatalf("%v\n%s%s", err, &out, &errs)
 	}

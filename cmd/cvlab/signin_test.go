@@ -123,7 +123,8 @@ func followRecipe(t *testing.T, m *machine, heading string, o providertest.Optio
 	r.provider = providertest.New(t, o)
 	secret := filepath.Join(t.TempDir(), "secret.txt")
 	m.lab.must(os.WriteFile(secret, []byte(providertest.Secret+"\n"), 0o600))
-	r.args[issuerArg], r.args[slices.Index(r.args, "--client-secret-file")+1] = r.provider.Issuer, secret
+	r.args[issuerArg] = r.provider.Issuer
+	r.args[slices.Index(r.args, "--client-secret-file")+1] = secret
 	m.must(r.args...)
 	r.node, err = url.Parse(m.client().URL())
 	m.lab.must(err)
@@ -138,7 +139,8 @@ func (r *recipe) RoundTrip(request *http.Request) (*http.Response, error) {
 	switch request.URL.Scheme + "://" + request.URL.Host {
 	case labURL, "http://" + r.node.Host:
 		request.Host = request.URL.Host
-		request.URL.Scheme, request.URL.Host = "http", r.node.Host
+		request.URL.Scheme = "http"
+		request.URL.Host = r.node.Host
 	case r.provider.URL:
 	default:
 		return nil, fmt.Errorf("unexpected request to %s", request.URL)

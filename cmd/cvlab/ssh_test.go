@@ -52,7 +52,8 @@ func needOpenSSH(t *testing.T) {
 }
 
 func newSSHUser(m *machine, name string, options ...string) *sshUser {
-	l, t := m.lab, m.lab.t
+	l := m.lab
+	t := m.lab.t
 	t.Helper()
 	u := &sshUser{person: newPerson(t), lab: l}
 	tools := filepath.Join(u.home, "my tool's 100%") // needs every kind of quoting
@@ -105,8 +106,11 @@ func (u *sshUser) start(stdin, program string, args ...string) *tool {
 	}
 	ctx, cancel := context.WithTimeout(u.t.Context(), 2*time.Minute)
 	x := &tool{t: u.t, cmd: exec.CommandContext(ctx, program, args...)}
-	x.cmd.Env, x.cmd.Dir = append(processes.Environment(), u.env...), u.home
-	x.cmd.Stdin, x.cmd.Stdout, x.cmd.Stderr = strings.NewReader(stdin), &x.stdout, &x.stderr
+	x.cmd.Env = append(processes.Environment(), u.env...)
+	x.cmd.Dir = u.home
+	x.cmd.Stdin = strings.NewReader(stdin)
+	x.cmd.Stdout = &x.stdout
+	x.cmd.Stderr = &x.stderr
 	x.cmd.SysProcAttr = &syscall.SysProcAttr{Credential: u.as, Setsid: true}
 	x.wait = sync.OnceValue(x.cmd.Wait)
 	u.t.Cleanup(func() { cancel(); _ = x.wait() })
@@ -303,7 +307,9 @@ func sshEditor(t *testing.T, u *sshUser) {
 	defer serving.Wait()
 	defer func() { l.must(onSocket.Close()) }()
 
-	toPort, toSocket, socks := freePort(t), freePort(t), freePort(t)
+	toPort := freePort(t)
+	toSocket := freePort(t)
+	socks := freePort(t)
 	u.hold("forwards", "ssh", "-T", "-o", "ExitOnForwardFailure yes", "-L", toPort+":"+server, "-L", toSocket+":"+socket, "-D", socks, "1.cvlab", "sh")
 	for address, proxy := range map[string]*url.URL{toPort: nil, toSocket: nil, server: {Scheme: "socks5", Host: socks}} {
 		c := http.Client{Timeout: time.Minute, Transport: &http.Transport{Proxy: http.ProxyURL(proxy), DisableKeepAlives: true}}

@@ -121,7 +121,8 @@ func TestARestartGoesUnnoticed(t *testing.T) {
 	asking.Go(func() {
 		c := m.clientOf(ana, func(s api.Stale) { t.Errorf("an old answer: %+v", s) })
 		for ctx.Err() == nil {
-			least, began := submitted.Load(), time.Now()
+			least := submitted.Load()
+			began := time.Now()
 			page, err := c.Queue(ctx, api.QueueQuery{Limit: 1})
 			total := 0
 			for _, n := range page.Counts {
@@ -148,7 +149,8 @@ func TestARestartGoesUnnoticed(t *testing.T) {
 		}
 	})
 	for restarts := 0; ; restarts++ {
-		reads, writes := asked.Load(), submitted.Load()
+		reads := asked.Load()
+		writes := submitted.Load()
 		l.eventually(60*time.Second, "answers from "+m.Name, func() bool {
 			return t.Failed() || (asked.Load() > reads+10 && submitted.Load() > writes+10)
 		})

@@ -56,12 +56,14 @@ func benchmarkRetry(b *testing.B) {
 	runTool(b, "rm", "-r", source)
 
 	l := newCostLab(b, 3)
-	before, began := l.cpu(), time.Now()
+	before := l.cpu()
+	began := time.Now()
 	l.saveAndFail()
 	b.ReportMetric((time.Since(began) - *costQuiet).Seconds(), "save+copy-s")
 	held := l.retry(func() {})
 	l.settle()
-	cpu, gib := l.cpu()-before, float64(*costMiB)/1024
+	cpu := l.cpu() - before
+	gib := float64(*costMiB) / 1024
 	b.ReportMetric(cp.Seconds(), "cp-s")
 	b.ReportMetric(held.Seconds()/cp.Seconds(), "held/cp")
 	b.ReportMetric(cpu.Seconds()/gib, "cpu-s/GiB")
@@ -98,7 +100,8 @@ func benchmarkResume(b *testing.B, pick func([]*machine, func(x, y *machine) int
 // benchmarkMoves measures the disk use of a run that adds files in each of five attempts.
 func benchmarkMoves(b *testing.B) {
 	const attempts = 5
-	l, each := newCostLab(b, 3), max(1, *costFiles/attempts)
+	l := newCostLab(b, 3)
+	each := max(1, *costFiles/attempts)
 	empty := diskMiB(b, l.dir)
 	l.run(fmt.Sprintf(`%s; touch %s/saved-$CVLAB_ATTEMPT; [ $CVLAB_ATTEMPT -lt %d ] && exec sleep 86400; [ $(ls out | wc -l) = %d ]`,
 		saveFiles(each), l.witness, attempts, attempts*each))

@@ -81,10 +81,12 @@ func storyTables(t *testing.T, l *lab, m *machine) {
 // with a header of several bold cells, and ends before an empty line.
 func wantTablesFit(t *testing.T, width int, command, output string) {
 	t.Helper()
-	tables, inside := 0, false
+	tables := 0
+	inside := false
 	for line := range strings.SplitSeq(output, "\n") {
 		if !inside && strings.Count(line, "\x1b[1m") > 1 {
-			tables, inside = tables+1, true
+			tables = tables + 1
+			inside = true
 		}
 		if inside = inside && line != ""; inside && term.Columns(line) > width {
 			t.Errorf("cvlab %s: a line is wider than %d columns:\n%s", command, width, line)

@@ -69,11 +69,14 @@ func copied(l privateDisks, host *machine, a api.Attempt, g gates) bool {
 // and the epochs that began.
 func inTerminal(t *testing.T, python, script string) (result string, epochs []string) {
 	t.Helper()
-	dir, g, l := t.TempDir(), newGates(t), &lab{t: t}
+	dir := t.TempDir()
+	g := newGates(t)
+	l := &lab{t: t}
 	l.must(os.CopyFS(dir, os.DirFS("testdata/unmodified")))
 	command := func() *exec.Cmd {
 		cmd := exec.CommandContext(t.Context(), python, script)
-		cmd.Dir, cmd.Env = dir, append(processes.Environment(), "GATES="+string(g), "OMP_NUM_THREADS=1")
+		cmd.Dir = dir
+		cmd.Env = append(processes.Environment(), "GATES="+string(g), "OMP_NUM_THREADS=1")
 		return cmd
 	}
 	for _, epoch := range []int{drainedAt, wipedAt} {
@@ -119,7 +122,9 @@ func TestRealFrameworksResume(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			l := newPrivateDisks(t, samePath, []string{"CVLAB_TEST_LEASE=30s,1s"}, "--cpu-slots", strconv.Itoa(len(trainings)))
-			first, second, third := l.machines[0], l.machines[1], l.machines[2]
+			first := l.machines[0]
+			second := l.machines[1]
+			third := l.machines[2]
 			l.must(os.CopyFS(l.projects, os.DirFS("testdata/unmodified")))
 			l.must(os.WriteFile(filepath.Join(l.projects, "cvlab_run.py"), []byte(first.must("example", "python")), 0o644))
 			first.must("drain", second.Name)
@@ -130,7 +135,8 @@ func TestRealFrameworksResume(t *testing.T) {
 				held[i] = newGates(t)
 				args := []string{"run", "--gpus", "0", "--environment", environment, "--env", "GATES=" + string(held[i]), "--env", "OMP_NUM_THREADS=1", "--"}
 				cmd := exec.CommandContext(t.Context(), l.program(), append(args, tr.command...)...)
-				cmd.Dir, cmd.Env = l.projects, append(processes.Environment(), "CVLAB_DATA_DIR="+first.Dir)
+				cmd.Dir = l.projects
+				cmd.Env = append(processes.Environment(), "CVLAB_DATA_DIR="+first.Dir)
 				if out, err := cmd.CombinedOutput(); err != nil {
 					t.Fatalf("submit %v: %v: %s", tr.command, err, bytes.TrimSpace(out))
 				}

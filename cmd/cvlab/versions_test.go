@@ -231,7 +231,8 @@ func TestRollingUpgrade(t *testing.T) {
 // submitAlways submits held experiments through one machine until ctx is done, and requires each to
 // be acknowledged. It logs the longest latency, which is caused by that machine's own restart.
 func (l *lab) submitAlways(ctx context.Context, m *machine, taken *atomic.Int64) {
-	client, longest := m.client(), time.Duration(0)
+	client := m.client()
+	longest := time.Duration(0)
 	for ctx.Err() == nil {
 		begun := time.Now()
 		_, err := client.Add(l.t.Context(), api.AddRequest{Command: []string{"true"}, Hold: true})

@@ -111,7 +111,9 @@ func TestALabsYear(t *testing.T) {
 	t.Parallel()
 	needs.Root(t)
 	y := &labYear{t: t, lab: newLabOn(t, crowdedDisk(t), []string{diskLimits}, 3, "--cpu-slots", "2"), models: map[string]string{}}
-	m1, m2, m3 := y.machines[0], y.machines[1], y.machines[2]
+	m1 := y.machines[0]
+	m2 := y.machines[1]
+	m3 := y.machines[2]
 	kim, lee := y.tokenOf("kim"), y.tokenOf("lee")
 	data := t.TempDir()
 	y.must(os.Chmod(filepath.Dir(data), 0o755))

@@ -17,7 +17,8 @@ type test struct{ pkg, name string }
 
 // match returns the test for each site. It fails unless the inventory lists exactly these sites.
 func match(sites []site, inventory string) (map[string]test, error) {
-	tests, unused := map[string]test{}, map[string]bool{}
+	tests := map[string]test{}
+	unused := map[string]bool{}
 	var errs []error
 	var current *test
 	for line := range strings.Lines(inventory) {
@@ -26,7 +27,8 @@ func match(sites []site, inventory string) (map[string]test, error) {
 		switch {
 		case len(words) == 0 || words[0] == "#":
 		case line[0] == '\t' && current != nil && !unused[id]:
-			tests[id], unused[id] = *current, true
+			tests[id] = *current
+			unused[id] = true
 		case words[0] == "test" && len(words) == 3:
 			current = &test{words[1], words[2]}
 		case words[0] == "unneeded:" && len(words) > 1:

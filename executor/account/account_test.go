@@ -26,7 +26,8 @@ func TestConfineLeavesTheSessionKeyring(t *testing.T) {
 		seesKey := func() bool {
 			var out bytes.Buffer
 			c := exec.Command("cat", "/proc/keys")
-			c.Stdout, c.SysProcAttr = &out, &unix.SysProcAttr{Credential: user.Credential()}
+			c.Stdout = &out
+			c.SysProcAttr = &unix.SysProcAttr{Credential: user.Credential()}
 			if err := c.Run(); err != nil {
 				t.Fatal(err)
 			}

@@ -53,10 +53,13 @@ func (a *Account) FindPassage(dir string) (*Passage, error) {
 	}
 	// Resolve the path as the kernel does, because a symlink may lead into a closed directory or out
 	// of one.
-	p, links := &Passage{Dir: "/"}, 0
+	p := &Passage{Dir: "/"}
+	links := 0
 	for rest := strings.Split(dir, "/"); len(rest) > 0; {
-		at, name := p.Dir, rest[0]
-		rest, p.Dir = rest[1:], filepath.Join(at, name)
+		at := p.Dir
+		name := rest[0]
+		rest = rest[1:]
+		p.Dir = filepath.Join(at, name)
 		if name == "" || name == "." {
 			continue
 		}
@@ -73,7 +76,8 @@ func (a *Account) FindPassage(dir string) (*Passage, error) {
 			if links > maxLinks {
 				return nil, &fs.PathError{Op: "resolve", Path: dir, Err: unix.ELOOP}
 			}
-			entry.Link, p.Dir = link, at
+			entry.Link = link
+			p.Dir = at
 			if filepath.IsAbs(link) {
 				p.Dir = "/"
 			}

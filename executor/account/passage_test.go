@@ -22,7 +22,8 @@ func TestPassage(t *testing.T) {
 		t.Fatalf("%v: %s", err, out)
 	}
 	for name, needed := range map[string]bool{"open": false, "home/.local/data": true, "into": true, "home/out": true, "home/.local/around": true} {
-		dir, user := filepath.Join(top, name), &Account{UID: 30001, GID: 30001}
+		dir := filepath.Join(top, name)
+		user := &Account{UID: 30001, GID: 30001}
 		var err error
 		if user.Passage, err = user.FindPassage(dir); err != nil || (user.Passage != nil) != needed {
 			t.Fatalf("%s: passage %+v, %v", name, user.Passage, err)
@@ -33,7 +34,8 @@ func TestPassage(t *testing.T) {
 		}
 		var out bytes.Buffer
 		c := exec.Command("sh", "-c", `cat "$0/file" "$(realpath "$0")/file" "$1/notes"; touch "$1/new" && echo created`, dir, top+"/home")
-		c.Dir, c.Stdout = "/", &out
+		c.Dir = "/"
+		c.Stdout = &out
 		if err := user.Run(c); err == nil || out.String() != "inside\ninside\n" {
 			t.Errorf("%s: a process printed %q, %v", name, &out, err)
 		}

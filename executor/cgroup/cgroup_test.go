@@ -107,7 +107,9 @@ func TestDetect(t *testing.T) {
 				files[c.own+"/cgroup.type"] = "domain"
 			}
 			if c.systemd {
-				files["run/systemd/system"], files["run/systemd/private"], files["run/user/54321/systemd/private"] = "", "", ""
+				files["run/systemd/system"] = ""
+				files["run/systemd/private"] = ""
+				files["run/user/54321/systemd/private"] = ""
 			}
 			if c.linger {
 				files["var/lib/systemd/linger/ana"] = ""

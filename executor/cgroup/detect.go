@@ -70,21 +70,28 @@ func (h host) detect() Support {
 	if own := h.own[Unified]; h.own["memory"] != "" || h.own["cpu"] != "" {
 		for _, key := range controllersV1 {
 			if h.mayCreate(h.own[key]) {
-				s.bases[key], controllers = h.own[key], append(controllers, key)
+				s.bases[key] = h.own[key]
+				controllers = append(controllers, key)
 			}
 		}
 		s.Mode = V1
 	} else if socket, top := h.manager(); socket != "" {
-		s.Mode, s.manager, controllers = V2, socket, available(top)
+		s.Mode = V2
+		s.manager = socket
+		controllers = available(top)
 	} else if base := vacantBase(own); h.mayCreate(base) {
-		s.Mode, s.bases[Unified], controllers = V2, base, available(base)
+		s.Mode = V2
+		s.bases[Unified] = base
+		controllers = available(base)
 	}
 	s.CPU, s.Memory = slices.Contains(controllers, "cpu"), slices.Contains(controllers, "memory")
 	if !s.CPU || !s.Memory {
 		s.Advice = h.advise(s)
 	}
 	if !s.CPU && !s.Memory {
-		s.Mode, s.bases, s.manager = Polling, nil, ""
+		s.Mode = Polling
+		s.bases = nil
+		s.manager = ""
 	}
 	return s
 }

@@ -124,7 +124,9 @@ func (g *Group) cloneInto(path string, argv []string, attr syscall.ProcAttr) (in
 	}
 	defer func() { _ = dir.Close() }() // only read
 	sys := *attr.Sys
-	sys.UseCgroupFD, sys.CgroupFD, attr.Sys = true, int(dir.Fd()), &sys
+	sys.UseCgroupFD = true
+	sys.CgroupFD = int(dir.Fd())
+	attr.Sys = &sys
 	return syscall.ForkExec(path, argv, &attr)
 }
 

@@ -86,7 +86,8 @@ func boundsOf(own Paths) Bounds {
 		for ; isGroup(dir); dir = filepath.Dir(dir) {
 			if limit := memoryLimit(key, dir); limit > 0 && (b.Memory == 0 || limit < b.Memory) {
 				used, _ := readMemory(key, dir) // the limit is useful without it
-				b.Memory, b.Used = limit, used.Total
+				b.Memory = limit
+				b.Used = used.Total
 			}
 			if cpus := cpuQuota(key, dir); cpus > 0 && (b.CPUs == 0 || cpus < b.CPUs) {
 				b.CPUs = cpus

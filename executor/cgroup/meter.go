@@ -111,7 +111,9 @@ func (m *Meter) Usage() (Usage, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	// A process that is reaped during a scan is missing from that scan.
-	u.CPU, u.Read, u.Written = max(u.CPU, m.last.CPU), max(u.Read, m.last.Read), max(u.Written, m.last.Written)
+	u.CPU = max(u.CPU, m.last.CPU)
+	u.Read = max(u.Read, m.last.Read)
+	u.Written = max(u.Written, m.last.Written)
 	m.last = u
 	return u, nil
 }
@@ -132,9 +134,11 @@ func readMemory(key, dir string) (Memory, error) {
 	if err != nil {
 		return Memory{}, err
 	}
-	anon, shared := "anon", "shmem"
+	anon := "anon"
+	shared := "shmem"
 	if key != Unified {
-		anon, shared = "total_rss", "total_shmem"
+		anon = "total_rss"
+		shared = "total_shmem"
 	}
 	var m Memory
 	for line := range strings.Lines(text) {
@@ -146,7 +150,8 @@ func readMemory(key, dir string) (Memory, error) {
 		case anon:
 			m.Total += int64(n)
 		case shared:
-			m.Total, m.Shared = m.Total+int64(n), int64(n)
+			m.Total = m.Total + int64(n)
+			m.Shared = int64(n)
 		}
 	}
 	return m, nil

@@ -19,7 +19,8 @@ func readCounters(reaper int, pids []int) Usage {
 		}
 		u.CPU += time.Duration(s.TotalTicks) * proc.Tick
 		io := proc.Of(pid).Numbers("io")
-		u.Read, u.Written = u.Read+io["read_bytes"], u.Written+io["write_bytes"]
+		u.Read = u.Read + io["read_bytes"]
+		u.Written = u.Written + io["write_bytes"]
 	}
 	return u
 }
@@ -55,7 +56,9 @@ func (p *proportional) measure(root proc.Dir, pids []int, now time.Time) Memory 
 		case rss.Total < largeProcess:
 			small = small.plus(walk(root.Of(pid), rss), 1)
 		default:
-			large, sizes[pid], resident = append(large, pid), rss, resident.plus(rss, 1)
+			large = append(large, pid)
+			sizes[pid] = rss
+			resident = resident.plus(rss, 1)
 		}
 	}
 	// A fork or an exit changes the proportional size of the other processes. Growth may come from

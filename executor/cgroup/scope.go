@@ -32,7 +32,8 @@ func (g *Group) createInScope(ctx context.Context, socket, name string, plan Pla
 		return err
 	}
 	defer conn.Close()
-	unit, slice := name+".scope", plan.Parent.Name+".slice"
+	unit := name + ".scope"
+	slice := plan.Parent.Name + ".slice"
 	scope, err := startScope(ctx, conn, unit, slice, plan.Limits)
 	if err != nil {
 		return fmt.Errorf("start %s: %w", unit, err)

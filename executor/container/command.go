@@ -41,7 +41,8 @@ func (l *launcher) variables() map[string]string {
 
 // apptainerCommand returns Apptainer's command line, and sets the variables that it reads.
 func (l *launcher) apptainerCommand(mounts []Mount, command []string) []string {
-	kind, values := l.Runtime.Kind, l.variables()
+	kind := l.Runtime.Kind
+	values := l.variables()
 	for _, name := range l.Override {
 		values[name] = lookup(l.env, name)
 	}

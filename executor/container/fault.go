@@ -26,7 +26,8 @@ func (p *Plan) Fault(code int, tail string, as *account.Account) message.Message
 	if code != codeFailed && code != 126 && code != 127 && code != codeFatal {
 		return message.Message{}
 	}
-	kind, line := p.Runtime.Kind, lastLine(tail)
+	kind := p.Runtime.Kind
+	line := lastLine(tail)
 	if detail, ok := strings.CutPrefix(line, machinePrefix); ok {
 		return kind.fault(detail, as)
 	}

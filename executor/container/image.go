@@ -78,7 +78,8 @@ done`
 // probe starts the image without mounts, and returns the entries that it has in each directory. It
 // uses the job's options and GPUs, so it also reveals what the machine lacks.
 func (l *launcher) probe(dirs []string) (map[string][]string, error) {
-	args, env := slices.Concat(l.engineOptions(), []string{"--workdir", "/"}), l.env
+	args := slices.Concat(l.engineOptions(), []string{"--workdir", "/"})
+	env := l.env
 	if l.Runtime.Kind.isApptainer() {
 		args = []string{"exec", "--contain", "--no-home", "--cleanenv", "--pwd", "/"}
 		for _, suffix := range []string{"_BIND", "_BINDPATH", "_MOUNT"} {
@@ -122,7 +123,9 @@ func (l *launcher) failure(output string, err error) error {
 func (l *launcher) call(stdout io.Writer, env []string, args ...string) (string, error) {
 	cmd := exec.Command(l.Runtime.Program, args...)
 	output := &progress{to: l.stderr}
-	cmd.Env, cmd.Stdout, cmd.Stderr = env, stdout, output
+	cmd.Env = env
+	cmd.Stdout = stdout
+	cmd.Stderr = output
 	err := cmd.Run()
 	return output.all.String(), err
 }

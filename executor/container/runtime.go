@@ -35,9 +35,11 @@ type Caller struct {
 // Rootless Podman's first command leaves a pause process, which all containers of the account
 // share. The check starts it here, so that it belongs to no job.
 func Find(ctx context.Context, c Caller, image string, terminal bool, locate func(name string) string) (Runtime, error) {
-	kinds, missing := []Kind{Apptainer, Singularity, Podman, Docker}, "job.no_container_runtime"
+	kinds := []Kind{Apptainer, Singularity, Podman, Docker}
+	missing := "job.no_container_runtime"
 	if NeedsApptainer(image) {
-		kinds, missing = kinds[:2], "job.no_apptainer"
+		kinds = kinds[:2]
+		missing = "job.no_apptainer"
 	}
 	var first error
 	for _, kind := range kinds {
@@ -82,7 +84,9 @@ func (r Runtime) check(ctx context.Context, c Caller) error {
 func (c Caller) run(ctx context.Context, program string, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, program, args...)
 	var output bytes.Buffer
-	cmd.Dir, cmd.Env, cmd.Stderr = "/", c.Env, &output
+	cmd.Dir = "/"
+	cmd.Env = c.Env
+	cmd.Stderr = &output
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	cmd.WaitDelay = time.Second
@@ -101,9 +105,11 @@ func (p *Plan) Remove(ctx context.Context, c Caller) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, removeTimeout)
 	defer cancel()
-	program, args := p.Runtime.Program, []string{"rm", "--force", "--volumes", p.Name}
+	program := p.Runtime.Program
+	args := []string{"rm", "--force", "--volumes", p.Name}
 	if p.Runtime.Kind.isApptainer() { // an unpacked image has read-only directories
-		program, args = "/bin/sh", []string{"-c", `PATH=$PATH:/usr/bin:/bin; chmod -R u+rwX "$0"; rm -rf "$0"`, p.scratch(c.Env)}
+		program = "/bin/sh"
+		args = []string{"-c", `PATH=$PATH:/usr/bin:/bin; chmod -R u+rwX "$0"; rm -rf "$0"`, p.scratch(c.Env)}
 	}
 	var output string
 	var err error

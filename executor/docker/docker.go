@@ -109,8 +109,11 @@ func (c Client) Stop(ctx context.Context, as *account.Account, mark string) erro
 func (c Client) call(ctx context.Context, as *account.Account, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, c.Command[0], slices.Concat(c.Command[1:], args)...)
 	var output, problem strings.Builder
-	cmd.Dir, cmd.Env = "/", append(slices.Clip(c.Env), helperEntry)
-	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &output, &problem, time.Second
+	cmd.Dir = "/"
+	cmd.Env = append(slices.Clip(c.Env), helperEntry)
+	cmd.Stdout = &output
+	cmd.Stderr = &problem
+	cmd.WaitDelay = time.Second
 	if err := as.Run(cmd); err != nil {
 		return "", fmt.Errorf("docker %s: %w: %s", args[0], err, strings.TrimSpace(problem.String()))
 	}

@@ -28,7 +28,8 @@ func (w *wrapper) uuids() []string { return splitList(w.getenv("CVLAB_GPU_UUIDS"
 // positions returns which of the job's GPUs some indexes or UUIDs of the machine name. If they are
 // not all the job's, it returns as many of the job's first ones, and false.
 func (w *wrapper) positions(names []string) (at []int, own bool) {
-	uuids, indexes := w.uuids(), splitList(w.getenv("CVLAB_VISIBLE_DEVICES"))
+	uuids := w.uuids()
+	indexes := splitList(w.getenv("CVLAB_VISIBLE_DEVICES"))
 	for _, name := range names {
 		if i := max(slices.Index(uuids, name), slices.Index(indexes, name)); i >= 0 && i < len(uuids) {
 			at = append(at, i)

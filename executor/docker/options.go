@@ -34,16 +34,21 @@ func parseOptions(args, switches []string) (options []option, rest []string) {
 		args = args[1:]
 		// Short switches may share a word with the next option, as in -itv.
 		for word[1] != '-' && len(word) > 2 && word[2] != '=' && slices.Contains(switches, word[:2]) {
-			options, word = append(options, option{name: word[:2]}), "-"+word[2:]
+			options = append(options, option{name: word[:2]})
+			word = "-" + word[2:]
 		}
 		var o option
 		if word[1] == '-' {
 			o.name, o.value, o.joined = strings.Cut(word, "=")
 		} else {
-			o.name, o.value, o.joined = word[:2], strings.TrimPrefix(word[2:], "="), len(word) > 2
+			o.name = word[:2]
+			o.value = strings.TrimPrefix(word[2:], "=")
+			o.joined = len(word) > 2
 		}
 		if !o.joined && !slices.Contains(switches, o.name) && len(args) > 0 {
-			o.value, o.separate, args = args[0], true, args[1:]
+			o.value = args[0]
+			o.separate = true
+			args = args[1:]
 		}
 		options = append(options, o)
 	}

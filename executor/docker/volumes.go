@@ -85,7 +85,8 @@ func (w *wrapper) translateVolumes(options []option) (translated []option, _ err
 	add := func(o option, v volume) error {
 		binds, err := w.bindsOf(v.source)
 		if len(binds) > 0 {
-			o, binds = v.withSource(binds[0].Source, binds[0].ReadOnly), binds[1:]
+			o = v.withSource(binds[0].Source, binds[0].ReadOnly)
+			binds = binds[1:]
 		} else if slices.ContainsFunc(linked, func(l volume) bool { return l.source == v.source }) && localdata.ClosedToRoot(v.source) != "" {
 			return err // Docker would fail on a mount that the script has not asked for
 		}
@@ -124,7 +125,8 @@ func (w *wrapper) bindsOf(name string) ([]Bind, error) {
 	if err != nil {
 		return nil, err
 	}
-	existing, rest := name, ""
+	existing := name
+	rest := ""
 	for existing != "/" && !fsutil.Exists(existing) { // Docker creates the rest
 		existing, rest = filepath.Dir(existing), filepath.Join(filepath.Base(existing), rest)
 	}

@@ -191,7 +191,10 @@ const await = `code=$("$@"); case $code in 137 | 143) kill $$ ;; esac; exit "${c
 func (w *wrapper) runDetached(argv, env []string) int {
 	var names strings.Builder
 	client := exec.Command(argv[0], argv[1:]...)
-	client.Env, client.Stdin, client.Stdout, client.Stderr = env, os.Stdin, io.MultiWriter(os.Stdout, &names), w.stderr
+	client.Env = env
+	client.Stdin = os.Stdin
+	client.Stdout = io.MultiWriter(os.Stdout, &names)
+	client.Stderr = w.stderr
 	err := client.Run()
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		return exit.ExitCode()

@@ -64,7 +64,8 @@ func (e *events) request(operation uint32) error {
 		Header    header
 		Operation uint32
 	}{header{Index: connectorID, Value: connectorID, Ack: uint32(os.Getpid()), Size: 4}, operation}
-	request.Header.Len, request.Header.Type = uint32(binary.Size(request)), unix.NLMSG_DONE
+	request.Header.Len = uint32(binary.Size(request))
+	request.Header.Type = unix.NLMSG_DONE
 	return binary.Write(e.socket, binary.NativeEndian, request)
 }
 

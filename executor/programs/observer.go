@@ -95,7 +95,8 @@ func (o *Observer) Scan() {
 		if p.record == nil {
 			continue
 		}
-		r, files := p.record, len(p.record.Output)
+		r := p.record
+		files := len(p.record.Output)
 		o.measure(p)
 		hasNews := !r.Running || len(r.Output) > files // tee may open its file late
 		if hasNews && o.isWorthRecording(r) {
@@ -133,7 +134,8 @@ func (o *Observer) collect() {
 	now := time.Now()
 	for _, p := range ended {
 		if r := p.record; r != nil && (r.Running || o.isWorthRecording(r)) {
-			r.Running, r.Ended = false, seconds(now)
+			r.Running = false
+			r.Ended = seconds(now)
 			o.finish(p)
 			o.schedule.noteProgram(time.Duration((r.Ended - r.Began) * float64(time.Second)))
 		}

@@ -20,8 +20,10 @@ func (o *Observer) measure(p *process) {
 	if err != nil || !p.SameImage(stat) {
 		return // the sizes may be those after the next command
 	}
-	p.filters, p.record.Began = t.filters, cmp.Or(p.record.Began, seconds(time.Now()))
-	p.record.CPU, p.record.Stdout = float64(stat.Ticks)*proc.Tick.Seconds(), stdout
+	p.filters = t.filters
+	p.record.Began = cmp.Or(p.record.Began, seconds(time.Now()))
+	p.record.CPU = float64(stat.Ticks) * proc.Tick.Seconds()
+	p.record.Stdout = stdout
 	for name, size := range t.sizes {
 		span, known := p.record.Output[name]
 		if !known || size < span.Seen { // tee may truncate it only now
@@ -42,7 +44,8 @@ type tracer struct {
 }
 
 func (t *tracer) reach(name string) {
-	t.sizes[name], t.first = t.size(name), cmp.Or(t.first, name)
+	t.sizes[name] = t.size(name)
+	t.first = cmp.Or(t.first, name)
 }
 
 func (t *tracer) follow(p *process, fd string) {

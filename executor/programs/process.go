@@ -48,7 +48,10 @@ func (o *Observer) identify(p *process, stat proc.Stat) {
 	if r := p.record; r != nil && r.Running { // it was a wrapper, such as nohup
 		o.write(&Record{ID: r.ID})
 	}
-	p.Stat, p.isIgnored, p.input, p.record = stat, isIgnored, p.Dir().Link("fd/0"), nil
+	p.Stat = stat
+	p.isIgnored = isIgnored
+	p.input = p.Dir().Link("fd/0")
+	p.record = nil
 	if isFork := p.SameImage(parent); isFork || isIgnored || slices.ContainsFunc(args, startsWorker) {
 		return
 	}

@@ -84,7 +84,8 @@ func run(client *ssh.Client, argv []string, stdin io.Reader, stdout, stderr io.W
 	if err != nil {
 		return err
 	}
-	s.Stdout, s.Stderr = stdout, stderr
+	s.Stdout = stdout
+	s.Stderr = stderr
 	if err := s.Start(Command(argv...)); err != nil {
 		return err
 	}

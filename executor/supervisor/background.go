@@ -75,7 +75,8 @@ func newBackground(main mainRun, left []leftover, now time.Time) *background {
 }
 
 func (b *background) remember(left []leftover, now time.Time) {
-	b.before, b.at = make(map[Proc]leftover, len(left)), now
+	b.before = make(map[Proc]leftover, len(left))
+	b.at = now
 	for _, p := range left {
 		b.before[p.Proc] = p
 	}
@@ -110,7 +111,8 @@ func (b *background) pause() time.Duration { return min(nextLook, b.limit/4) }
 func (b *background) working(left []leftover, now time.Time) (working, wrote bool) {
 	for _, p := range left {
 		old := b.before[p.Proc] // zero for a new process, so all its work counts
-		computed, written := p.total-min(old.total, p.total), p.written > old.written
+		computed := p.total - min(old.total, p.total)
+		written := p.written > old.written
 		busy := float64(computed) >= busyShare*second*now.Sub(b.at).Seconds() && computed > 0
 		trickles := computed > 0 || written
 		switch {
@@ -118,7 +120,8 @@ func (b *background) working(left []leftover, now time.Time) (working, wrote boo
 		case b.main.failed || p.serves || b.accompanied(p) || !trickles:
 			continue
 		}
-		working, wrote = true, wrote || written
+		working = true
+		wrote = wrote || written
 	}
 	return working, wrote
 }

@@ -77,7 +77,8 @@ func TestOneWorkerKeepsAllAlive(t *testing.T) {
 }
 
 func TestAStopInterruptsADetachedContainerThatIsIdleJustThen(t *testing.T) {
-	now, main := time.Unix(0, 0), mainRun{lived: time.Minute, ended: time.Hour, used: time.Second}
+	now := time.Unix(0, 0)
+	main := mainRun{lived: time.Minute, ended: time.Hour, used: time.Second}
 	for p, want := range map[leftover]bool{
 		{contained: true, startedAt: time.Hour}:               true,
 		{contained: true, startedAt: time.Hour, serves: true}: false,

@@ -58,7 +58,8 @@ func markedElsewhere(own []proc.Stat, mark string) (found []proc.Stat) {
 		}
 		for _, p := range append([]proc.Stat{s}, proc.Descendants(s.PID)...) {
 			if !seen[p.PID] {
-				seen[p.PID], found = true, append(found, p)
+				seen[p.PID] = true
+				found = append(found, p)
 			}
 		}
 	}
@@ -128,7 +129,8 @@ func EndContainers(ctx context.Context, dir string, rec Record) error {
 func (s *standing) closeContainer(ctx context.Context, e *Exit) {
 	if s.rec.Container != nil && e.Reason == ReasonExited {
 		if why := s.rec.Container.Fault(e.Code, s.outputTail(), s.rec.Account); !why.IsZero() {
-			e.Reason, e.Message = ReasonNoContainer, why.Encode()
+			e.Reason = ReasonNoContainer
+			e.Message = why.Encode()
 		}
 	}
 	if err := EndContainers(context.WithoutCancel(ctx), s.path, s.rec); err != nil {

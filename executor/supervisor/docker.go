@@ -122,7 +122,8 @@ func (c *ownContainers) note(p proc.Stat, out io.Writer) {
 		return
 	}
 	// The wrapper has that name too. The arguments are read first, since they change before it ends.
-	args, env := p.Dir().Args(), p.Dir().Environ()
+	args := p.Dir().Args()
+	env := p.Dir().Environ()
 	isReal := len(args) > 0 && filepath.Base(args[0]) == p.Name
 	isKnown := docker.ScriptArgs(env) != nil || docker.IsHelper(args, env)
 	if !isReal || len(env) == 0 || isKnown {

@@ -34,7 +34,8 @@ const (
 func (j *job) stop(reason, message string, grace time.Duration) {
 	unfinished := j.unfinished()
 	if j.reason == "" && unfinished {
-		j.reason, j.message = reason, message
+		j.reason = reason
+		j.message = message
 	}
 	if j.term != nil && j.phase <= draining {
 		j.say(decoded(message))
@@ -164,7 +165,8 @@ func (j *job) mainEnded(d death) {
 	case j.phase == running:
 		now := time.Now()
 		main := mainRun{failed: failed, ended: Boottime(), lived: now.Sub(j.begun), used: d.used}
-		j.phase, j.rest = draining, newBackground(main, j.leftBehind(), now)
+		j.phase = draining
+		j.rest = newBackground(main, j.leftBehind(), now)
 		j.set(firstLook)
 	case j.phase == stopping && !j.saving():
 		j.shortenGrace(j.rec.Limits.Linger)
@@ -175,7 +177,8 @@ func (j *job) mainEnded(d death) {
 func (j *job) blameRequest() {
 	r := j.request
 	if j.reason == "" && r.reason != "" && (r.expires.IsZero() || time.Now().Before(r.expires)) {
-		j.reason, j.message = r.reason, r.message
+		j.reason = r.reason
+		j.message = r.message
 	}
 }
 
@@ -196,7 +199,8 @@ func (j *job) othersEnded(d death) {
 	endsWithMain := Boottime()-main.ended <= time.Second/2
 	launched := main.used < time.Second && (d.used >= main.used/4 || !endsWithMain)
 	if d.used >= main.used || launched {
-		j.failure, j.endedAt = &d.status, time.Now()
+		j.failure = &d.status
+		j.endedAt = time.Now()
 		// A script's last act is often to stop its monitor. A shutdown looks the same at first, so
 		// the failure counts until awaitShutdown has ruled that out.
 		j.intended = endsWithMain && (d.status.Signal() == unix.SIGTERM || d.status.Signal() == unix.SIGKILL)
@@ -205,7 +209,8 @@ func (j *job) othersEnded(d death) {
 
 // lookAtRest stops the processes that outlive the main process once none of them is working.
 func (j *job) lookAtRest() {
-	now, left := time.Now(), j.leftBehind()
+	now := time.Now()
+	left := j.leftBehind()
 	if j.ice != nil { // frozen processes cannot work
 		j.rest.worked = now
 		j.rest.remember(left, now)
@@ -262,7 +267,8 @@ func (j *job) toldToEnd(at time.Time) {
 	j.heard = true
 	why := message.New("job.supervisor_ended").Encode()
 	if j.reason == "" && j.status != nil && at.Sub(j.endedAt) <= j.shutdownWait() {
-		j.reason, j.message = ReasonStopped, why
+		j.reason = ReasonStopped
+		j.message = why
 	}
 	j.stop(ReasonStopped, why, j.rec.Limits.Grace)
 }
@@ -369,7 +375,8 @@ func (j *job) exit() Exit {
 	}
 	switch {
 	case status == nil: // not reaped, but no child is left, so it exited
-		e.Code, e.Message = -1, message.New("job.exit_code_unknown").Encode()
+		e.Code = -1
+		e.Message = message.New("job.exit_code_unknown").Encode()
 	case status.Signaled():
 		e.Signal = int(status.Signal())
 		e.Code = 128 + e.Signal

@@ -24,7 +24,9 @@ func TestShutdownAfterAnExit(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			j := newJob(Record{}, Proc{}, nil, nil, slog.New(slog.DiscardHandler))
-			j.begun, j.endedAt, j.status = time.Now().Add(-c.ran), time.Now(), new(c.code<<8)
+			j.begun = time.Now().Add(-c.ran)
+			j.endedAt = time.Now()
+			j.status = new(c.code << 8)
 			j.phase = killing // so that the test's children are not signaled
 			ctx, cancel := context.WithTimeout(t.Context(), c.told)
 			defer cancel()

@@ -16,7 +16,8 @@ var lineFilters = []string{"awk", "cat", "cut", "gawk", "grep", "mawk", "sed", "
 // toTerminate returns the processes that need SIGTERM, in order. Filters exit at the end of their
 // input, and the signal would cost the output that they have not yet passed on.
 func toTerminate(all []proc.Stat) []proc.Stat {
-	written, survives := map[string]bool{}, map[int]bool{}
+	written := map[string]bool{}
+	survives := map[int]bool{}
 	for _, s := range all {
 		written[s.Dir().Link("fd/1")], written[s.Dir().Link("fd/2")] = true, true
 		_, immune := handlers(s.PID)

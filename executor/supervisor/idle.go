@@ -41,7 +41,8 @@ func (i *idleness) look(now, used time.Time, ticks uint64) idleStep {
 	if used.After(i.busy) {
 		i.busy = used
 	}
-	i.at, i.ticks = now, ticks
+	i.at = now
+	i.ticks = ticks
 	idle := now.Sub(i.busy)
 	switch {
 	case idle >= i.limit:

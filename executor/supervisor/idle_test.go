@@ -25,7 +25,8 @@ func TestIdleness(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			begin := time.Unix(1_000_000, 0)
 			i := idleness{limit: 30 * time.Minute}
-			used, ticks := begin, uint64(5000)
+			used := begin
+			ticks := uint64(5000)
 			var got []idleStep
 			for minute := range 120 {
 				now := begin.Add(time.Duration(minute) * time.Minute)

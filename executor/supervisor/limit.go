@@ -38,7 +38,9 @@ func limitWarning(limit time.Duration) time.Duration { return min(longestWarning
 // armLimit sets the timers of the time limit. A job that is already past a lowered limit still gets
 // the time for a checkpoint.
 func (j *job) armLimit() {
-	j.spent, j.warning, j.notice = nil, nil, nil
+	j.spent = nil
+	j.warning = nil
+	j.notice = nil
 	if limit := j.limit.Limit; limit > 0 {
 		notice := limitWarning(limit)
 		left := max(notice, limit-time.Since(j.begun))

@@ -66,7 +66,9 @@ func CheckMounts(ctx context.Context, argv []string, user *account.Account, list
 	}
 	defer ours.Close()
 	c := exec.CommandContext(ctx, argv[0], append(slices.Clone(argv[1:]), stageWord)...)
-	c.Env, c.Dir, c.ExtraFiles = environ(), "/", []*os.File{theirs}
+	c.Env = environ()
+	c.Dir = "/"
+	c.ExtraFiles = []*os.File{theirs}
 	c.SysProcAttr = inNamespace(syscall.SysProcAttr{Setsid: true})
 	err = c.Start()
 	theirs.Close()
@@ -87,8 +89,10 @@ func startStaged(rec Record, attr syscall.ProcAttr, group *cgroup.Group, ns *nam
 	}
 	defer ours.Close()
 	rec.Env = attr.Env
-	attr.Dir, attr.Env = "/", environ(markVar+"="+Mark(rec.Nonce))
-	attr.Files, attr.Sys = append(slices.Clip(attr.Files), theirs.Fd()), inNamespace(*attr.Sys)
+	attr.Dir = "/"
+	attr.Env = environ(markVar + "=" + Mark(rec.Nonce))
+	attr.Files = append(slices.Clip(attr.Files), theirs.Fd())
+	attr.Sys = inNamespace(*attr.Sys)
 	pid, err := fork(proc.Executable, append([]string{os.Args[0]}, trialArguments(stageWord)...), &attr, group, log)
 	theirs.Close()
 	if err != nil {
@@ -118,7 +122,8 @@ func startStaged(rec Record, attr syscall.ProcAttr, group *cgroup.Group, ns *nam
 // inNamespace returns the attributes of a stage. An ordinary user needs a user namespace in order
 // to mount; it maps only that user's own IDs.
 func inNamespace(sys syscall.SysProcAttr) *syscall.SysProcAttr {
-	sys.Cloneflags, sys.Credential = unix.CLONE_NEWNS, nil
+	sys.Cloneflags = unix.CLONE_NEWNS
+	sys.Credential = nil
 	if uid, gid := os.Geteuid(), os.Getegid(); uid != 0 {
 		sys.Cloneflags |= unix.CLONE_NEWUSER
 		sys.UidMappings = []syscall.SysProcIDMap{{ContainerID: uid, HostID: uid, Size: 1}}

@@ -210,7 +210,8 @@ func (p *process) onlyLaunched(others []*process) bool {
 // one used.
 func load(all []*process) (gpu bool, busiest uint64) {
 	for _, p := range all {
-		gpu, busiest = gpu || p.gpu, max(busiest, p.Ticks)
+		gpu = gpu || p.gpu
+		busiest = max(busiest, p.Ticks)
 	}
 	return gpu, busiest
 }

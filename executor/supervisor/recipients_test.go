@@ -17,7 +17,8 @@ import (
 // SIGNALS-WITH-A-HANDLER SECONDS-OF-PROCESSOR-TIME WHAT-ELSE…".
 func household(t *testing.T, text string) (tree, map[int]string) {
 	t.Helper()
-	numbers, names := map[string]int{"-": 1}, map[int]string{}
+	numbers := map[string]int{"-": 1}
+	names := map[int]string{}
 	var all []process
 	for i, line := range strings.Split(strings.TrimSpace(text), "\n") {
 		f := strings.Fields(line)
@@ -57,7 +58,8 @@ func household(t *testing.T, text string) (tree, map[int]string) {
 				t.Fatalf("%q", w)
 			}
 		}
-		numbers[f[0]], names[p.PID] = p.PID, f[0]
+		numbers[f[0]] = p.PID
+		names[p.PID] = f[0]
 		all = append(all, p)
 	}
 	return newTree(1, all), names

@@ -176,7 +176,8 @@ func (j *job) forkSession(files []uintptr) (int, error) {
 	defer plainOOM(j.log)()
 	sys := &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
 	if ns := j.sessions.ns; ns.root != nil {
-		sys, files = inNamespace(*sys), append(files, ns.mounts.Fd(), ns.root.Fd())
+		sys = inNamespace(*sys)
+		files = append(files, ns.mounts.Fd(), ns.root.Fd())
 	}
 	env := environ(markVar+"="+Mark(j.rec.Nonce), sessionMark(j.rec.Nonce))
 	argv := append([]string{os.Args[0]}, trialArguments(stageWord)...)
@@ -186,7 +187,8 @@ func (j *job) forkSession(files []uintptr) (int, error) {
 // readReport handles the standard error of a session process until its connection ends.
 func (j *job) readReport(report net.Conn) {
 	defer report.Close()
-	lines, logged := bufio.NewReader(report), 0
+	lines := bufio.NewReader(report)
+	logged := 0
 	for {
 		line, _, err := lines.ReadLine()
 		switch {
@@ -207,7 +209,8 @@ func (j *job) split(all []proc.Stat) (own, guests []proc.Stat) {
 	if j.sessions.roots == nil {
 		return all, nil
 	}
-	self, inSession := os.Getpid(), map[int]bool{}
+	self := os.Getpid()
+	inSession := map[int]bool{}
 	for _, s := range all {
 		guest, listed := inSession[s.Parent]
 		if !listed {

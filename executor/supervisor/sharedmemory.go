@@ -81,7 +81,8 @@ func (m *sharedMemory) run(ctx context.Context, f *os.File) {
 	stop := context.AfterFunc(ctx, func() { _ = f.SetReadDeadline(time.Unix(1, 0)) })
 	defer stop()
 	buf := make([]byte, 16<<10)
-	start, looked := time.Now(), -firstLooks
+	start := time.Now()
+	looked := -firstLooks
 	for {
 		n, err := f.Read(buf)
 		if err != nil {

@@ -203,7 +203,8 @@ func (t *terminal) closeAndWait() {
 	limit := time.After(closeTimeout)
 	for {
 		t.mu.Lock()
-		left, changed := len(t.viewers), t.changed
+		left := len(t.viewers)
+		changed := t.changed
 		t.mu.Unlock()
 		if left == 0 {
 			return

@@ -49,7 +49,8 @@ func Try(ctx context.Context, argv []string) (means string, err error) {
 	if os.Getenv(trialVar) != "" { // argv is not cvlab but calls Try, e.g. a test
 		return "", message.Err("trial.start", "error", "nested self-test")
 	}
-	c.Env, c.Dir = environ(trialVar+"=1"), "/"
+	c.Env = environ(trialVar + "=1")
+	c.Dir = "/"
 	c.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	out, err := c.Output()
 	if failed, is := errors.AsType[*exec.ExitError](err); is && ctx.Err() == nil {
@@ -68,7 +69,8 @@ func trialPart(part string, stderr io.Writer) int {
 	case trialJob:
 		playJob(unix.SIGUSR1, 'a', func() error {
 			c := exec.Command(proc.Executable, trialArguments(trialChild)...)
-			c.Stdout, c.SysProcAttr = os.Stdout, &syscall.SysProcAttr{Setsid: true}
+			c.Stdout = os.Stdout
+			c.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 			return c.Start()
 		})
 	case trialChild:

@@ -215,7 +215,11 @@ func (v *view) tell(ctx context.Context) error {
 	piece := make([]byte, conversation.Piece)
 	for stuck := time.Now(); ; {
 		v.mu.Lock()
-		size, taken, exit, whole, changed := v.size, v.taken, v.exit, v.whole, v.changed
+		size := v.size
+		taken := v.taken
+		exit := v.exit
+		whole := v.whole
+		changed := v.changed
 		v.mu.Unlock()
 		switch room := taken + conversation.Window - v.sent; {
 		case v.sent < size && room > 0:

@@ -133,9 +133,11 @@ func generic(u *url.URL) (Channel, bool) {
 // slack parses slack://hook:T-B-X@webhook and slack://T/B/X for a webhook, and
 // slack://xoxb:1-2-x@CHANNEL for an app.
 func slack(u *url.URL) (Channel, bool) {
-	kind, token := "hook", strings.ReplaceAll(strings.Trim(u.Host+u.Path, "/"), "/", "-")
+	kind := "hook"
+	token := strings.ReplaceAll(strings.Trim(u.Host+u.Path, "/"), "/", "-")
 	if secret, has := u.User.Password(); has {
-		kind, token = u.User.Username(), secret
+		kind = u.User.Username()
+		token = secret
 	}
 	parts := strings.Split(token, "-")
 	if kind == "xoxb" || kind == "xoxp" {

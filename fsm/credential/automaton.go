@@ -23,18 +23,24 @@ func newAutomaton(patterns []string) *automaton {
 	a := &automaton{label: []byte{0}, depth: []uint8{0}, match: []uint8{0}}
 	// The queue holds, for each node not yet expanded, the patterns that pass through it.
 	for n, queue := state(0), [][]string{patterns}; len(queue) > 0; n, queue = n+1, queue[1:] {
-		rest, depth := queue[0], a.depth[n]
+		rest := queue[0]
+		depth := a.depth[n]
 		if len(rest[0]) == int(depth) {
-			a.match[n], rest = depth, rest[1:]
+			a.match[n] = depth
+			rest = rest[1:]
 		}
 		a.children = append(a.children, state(len(a.label)))
 		for len(rest) > 0 {
-			b, same := rest[0][depth], 1
+			b := rest[0][depth]
+			same := 1
 			for same < len(rest) && rest[same][depth] == b {
 				same++
 			}
-			a.label, a.depth, a.match = append(a.label, b), append(a.depth, depth+1), append(a.match, 0)
-			queue, rest = append(queue, rest[:same]), rest[same:]
+			a.label = append(a.label, b)
+			a.depth = append(a.depth, depth+1)
+			a.match = append(a.match, 0)
+			queue = append(queue, rest[:same])
+			rest = rest[same:]
 		}
 	}
 	a.children = append(a.children, state(len(a.label)))

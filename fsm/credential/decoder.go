@@ -60,7 +60,8 @@ func (d *decoder) next(at int) (out []byte, end int) {
 		case b == '\\' || b == '"' || b == '\'' || b == '$' || b == 0x82 || b == 0x83:
 		case d.indent && (b == ' ' || b == '\t'):
 		default:
-			out, d.indent = append(out, b), false
+			out = append(out, b)
+			d.indent = false
 		}
 	}
 	return out, end
@@ -88,13 +89,15 @@ func (d *decoder) byteAt(at int) (b byte, end int) {
 	if at >= len(d.text) {
 		return 0, at
 	}
-	b, end = d.text[at], at+1
+	b = d.text[at]
+	end = at + 1
 	for level := 0; level < 4 && b == '%' && end+1 < len(d.text); level++ {
 		high, low := digit(d.text[end]), digit(d.text[end+1])
 		if high >= 16 || low >= 16 {
 			break
 		}
-		b, end = high<<4|low, end+2
+		b = high<<4 | low
+		end = end + 2
 	}
 	return b, end
 }

@@ -52,12 +52,15 @@ func appendLine(all []Found, line string, at int) []Found {
 		}
 	}
 	for _, m := range assignment().FindAllStringSubmatchIndex(line, -1) {
-		name, from, to := m[2:4], m[6], m[7]
+		name := m[2:4]
+		from := m[6]
+		to := m[7]
 		if name[0] < 0 {
 			name = m[4:6]
 		}
 		if strings.IndexByte(`"'`, line[from]) >= 0 {
-			from, to = from+1, to-1
+			from = from + 1
+			to = to - 1
 		}
 		if name := strings.TrimLeft(line[name[0]:name[1]], "-."); IsValue(name, line[from:to]) {
 			all = append(all, Found{Name: name, From: at + from, To: at + to})

@@ -83,7 +83,8 @@ func (set patternSet) addValue(v string) {
 	for offset := range 3 {
 		data := append(make([]byte, offset), v...)
 		for _, encoding := range []*base64.Encoding{base64.RawStdEncoding, base64.RawURLEncoding} {
-			text, first := encoding.EncodeToString(data), (offset*8+5)/6
+			text := encoding.EncodeToString(data)
+			first := (offset*8 + 5) / 6
 			set.add(text[first:])
 			set.add(text[first : len(data)*8/6])
 		}
@@ -172,7 +173,9 @@ func (all *spans) add(from, to int) {
 	kept := *all
 	for len(kept) > 0 && kept[len(kept)-1].to > from {
 		last := kept[len(kept)-1]
-		from, to, kept = min(from, last.from), max(to, last.to), kept[:len(kept)-1]
+		from = min(from, last.from)
+		to = max(to, last.to)
+		kept = kept[:len(kept)-1]
 	}
 	*all = append(kept, span{from, to})
 }

@@ -141,7 +141,8 @@ func inParts(r *rand.Rand, m Mask, text []byte) (shown []byte) {
 		begin := max(0, from-m.Reach())
 		part := bytes.Clone(text[begin:min(len(text), to+m.Reach())])
 		m.InPlace(part)
-		shown, from = append(shown, part[from-begin:to-begin]...), to
+		shown = append(shown, part[from-begin:to-begin]...)
+		from = to
 	}
 	return shown
 }
@@ -158,7 +159,8 @@ func checkForms(t *testing.T, seed uint64, all []encoder) {
 	r := rand.New(rand.NewPCG(seed, 0))
 	secret := randomSecret(r)
 	m := NewMask([]string{randomSecret(r), secret, randomSecret(r)})
-	before, after := strings.Repeat("step 1: loss=0.5\n", r.IntN(200))+"key=", ", done\n"+strings.Repeat("lr 0.1\n", r.IntN(400))
+	before := strings.Repeat("step 1: loss=0.5\n", r.IntN(200)) + "key="
+	after := ", done\n" + strings.Repeat("lr 0.1\n", r.IntN(400))
 
 	inner, outer := all[r.IntN(len(all))], all[r.IntN(len(all))]
 	form := outer.encode(inner.encode(secret))
@@ -181,7 +183,8 @@ func checkForms(t *testing.T, seed uint64, all []encoder) {
 	}
 
 	encoding := []*base64.Encoding{base64.StdEncoding, base64.URLEncoding}[r.IntN(2)]
-	head, tail := "user:"[:r.IntN(6)], "\n.."[:r.IntN(4)]
+	head := "user:"[:r.IntN(6)]
+	tail := "\n.."[:r.IntN(4)]
 	form = wrap(encoding.EncodeToString([]byte(head+secret+tail)), 1+r.IntN(80), []string{"\n", "\r\n", "\n    "}[r.IntN(3)])
 	shown = inParts(r, m, []byte(before+form+after))[len(before) : len(before)+len(form)]
 	joined := strings.Join(strings.Fields(string(shown)), "")

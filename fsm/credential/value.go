@@ -59,7 +59,8 @@ func classifyName(name string) (sure, maybe bool) {
 	if len(w) == 0 {
 		return false, false
 	}
-	last, before := w[len(w)-1], ""
+	last := w[len(w)-1]
+	before := ""
 	if !strings.HasSuffix(last, "ss") {
 		last = strings.TrimSuffix(last, "s")
 	}
@@ -104,7 +105,9 @@ var ordinary = sync.OnceValue(func() *regexp.Regexp {
 // random reports whether a value looks randomly generated: a long run of letters and digits that
 // alternate often.
 func random(value string) bool {
-	run, changes, last := 0, 0, 0
+	run := 0
+	changes := 0
+	last := 0
 	for _, r := range value {
 		kind := 0
 		switch {
@@ -116,13 +119,16 @@ func random(value string) bool {
 			kind = 3
 		}
 		if kind == 0 {
-			run, changes, last = 0, 0, 0
+			run = 0
+			changes = 0
+			last = 0
 			continue
 		}
 		if last != 0 && kind != last {
 			changes++
 		}
-		run, last = run+1, kind
+		run = run + 1
+		last = kind
 		if run >= 16 && changes >= 5 {
 			return true
 		}

@@ -91,7 +91,8 @@ func members(object string, each func(name, value string)) {
 
 // endOfValue returns the length of the JSON value at the start of text.
 func endOfValue(text string) int {
-	depth, quoted := 0, false
+	depth := 0
+	quoted := false
 	for i := 0; i < len(text); i++ {
 		switch c := text[i]; {
 		case quoted && c == '\\':

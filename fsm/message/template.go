@@ -142,16 +142,19 @@ func (c *Catalogue) text(v any, between string) string {
 // duration formats a Go duration string in the language's units. It omits units that are zero, and
 // seconds from five minutes up. Any other text is returned unchanged.
 func (c *Catalogue) duration(text string) string {
-	units, between := [...]string{"h", "m", "s"}, ""
+	units := [...]string{"h", "m", "s"}
+	between := ""
 	if c.language == Korean {
-		units, between = [...]string{"시간", "분", "초"}, " "
+		units = [...]string{"시간", "분", "초"}
+		between = " "
 	}
 	var counts [3]uint64
 	rest := text
 	for i, unit := range [...]string{"h", "m", "s"} {
 		digits, after, found := strings.Cut(rest, unit)
 		if n, err := strconv.ParseUint(digits, 10, 32); found && err == nil {
-			counts[i], rest = n, after
+			counts[i] = n
+			rest = after
 		}
 	}
 	if text == "" || rest != "" {

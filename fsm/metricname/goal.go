@@ -148,7 +148,8 @@ func hasWord(words []string, list ...string) bool {
 func guessRank(words []string, split Split) []int {
 	has := func(list ...string) bool { return hasWord(words, list...) }
 	// COCO's main metric averages over IoU thresholds: mAP50-95 or mAP, but not mAP50.
-	length, averaged := len(words), has("map", "ap") && has("95")
+	length := len(words)
+	averaged := has("map", "ap") && has("95")
 	oneThreshold := has("map", "ap") && !averaged && has("50", "75", "5", "map50", "map75", "ap50", "ap75")
 	if averaged || words[len(words)-1] == "avg" { // acc_avg is over an epoch, and acc may be a batch's
 		length -= 2

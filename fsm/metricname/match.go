@@ -59,7 +59,8 @@ func matchEnding(name string, available []string) string {
 
 func matchWords(name string, available []string) string {
 	words := nameWords(name)
-	split, stem := statedSplit(name, words), withoutSplit(words)
+	split := statedSplit(name, words)
+	stem := withoutSplit(words)
 	if split == SplitUnknown || stem == "" {
 		return ""
 	}
@@ -86,7 +87,8 @@ func matchWords(name string, available []string) string {
 
 func matchMean(name string, available []string) string {
 	words := nameWords(name)
-	split, stem := statedSplit(name, words), withoutSplit(words)
+	split := statedSplit(name, words)
+	stem := withoutSplit(words)
 	last := stem[strings.LastIndexByte(stem, ' ')+1:]
 	var found []int
 	for i, other := range available {

@@ -36,7 +36,9 @@ func Splits(names []string) []Split {
 		split Split
 	}
 	splits, words := make([]Split, len(names)), make([][]string, len(names))
-	stated, heldOut, scored := map[measured]bool{}, false, false
+	stated := map[measured]bool{}
+	heldOut := false
+	scored := false
 	// Release e41a3922 prefixed all of Ultralytics' names with its output directory, "train".
 	prefixed := slices.ContainsFunc(names, func(name string) bool {
 		return strings.HasPrefix(name, "train/val/") || strings.HasPrefix(name, "train/train/")

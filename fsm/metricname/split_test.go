@@ -27,7 +27,8 @@ func TestSplitsFollowFromNames(t *testing.T) {
 		want := map[string]metricname.Split{}
 		for field := range strings.FieldsSeq(run) {
 			name, split, _ := strings.Cut(field, "=")
-			names, want[name] = append(names, name), metricname.Split(split)
+			names = append(names, name)
+			want[name] = metricname.Split(split)
 		}
 		for i, split := range metricname.Splits(names) {
 			if one := metricname.SplitOf(names[i], names); split != want[names[i]] || one != split {

@@ -101,7 +101,8 @@ func appendWords(words []string, field string) []string {
 		for n > 1 && kindOf(strings.Join(pieces[:n], "")) == wordOther {
 			n--
 		}
-		words, pieces = append(words, strings.Join(pieces[:n], "")), pieces[n:]
+		words = append(words, strings.Join(pieces[:n], ""))
+		pieces = pieces[n:]
 	}
 	return words
 }
@@ -109,10 +110,12 @@ func appendWords(words []string, field string) []string {
 // splitCamelCase cuts "valMSELoss" into val, mse and loss.
 func splitCamelCase(field string) []string {
 	var pieces []string
-	runes, start := []rune(field), 0
+	runes := []rune(field)
+	start := 0
 	for i := 1; i < len(runes); i++ {
 		if unicode.IsUpper(runes[i]) && (!unicode.IsUpper(runes[i-1]) || (i+1 < len(runes) && unicode.IsLower(runes[i+1]))) {
-			pieces, start = append(pieces, strings.ToLower(string(runes[start:i]))), i
+			pieces = append(pieces, strings.ToLower(string(runes[start:i])))
+			start = i
 		}
 	}
 	return append(pieces, strings.ToLower(string(runes[start:])))

@@ -20,7 +20,9 @@ func (j *Job) setMemory(field *uint64, value string) result {
 	if !ok || !known || uint64(n) > maxMemory>>shift {
 		return check(false, message.New("sbatch.hint_memory"))
 	}
-	j.Memory, j.MemoryPerGPU, j.MemoryPerCPU = 0, 0, 0
+	j.Memory = 0
+	j.MemoryPerGPU = 0
+	j.MemoryPerCPU = 0
 	*field = uint64(n) << shift
 	if n == 0 {
 		return result{ignored: true, hint: message.New("sbatch.hint_all_memory")}

@@ -119,7 +119,8 @@ type directive struct {
 
 func directives(script string) iter.Seq[directive] {
 	return func(yield func(directive) bool) {
-		number, inBody := 0, false
+		number := 0
+		inBody := false
 		for line := range strings.Lines(strings.TrimPrefix(script, "\ufeff")) {
 			number++
 			trimmed := strings.TrimSpace(line)
@@ -181,7 +182,9 @@ func (j *Job) take(line int, words []string) []string {
 	note := Note{Line: line, Option: word}
 	name, value, hasValue := cutOption(word)
 	if !hasValue && name != "" && len(rest) > 0 && !strings.HasPrefix(rest[0], "-") {
-		value, note.Option, rest = rest[0], word+" "+rest[0], rest[1:]
+		value = rest[0]
+		note.Option = word + " " + rest[0]
+		rest = rest[1:]
 	}
 	if word == "hetjob" || word == "packjob" {
 		note.Message, note.Hint = message.New("sbatch.heterogeneous"), message.New("sbatch.hint_heterogeneous")
@@ -190,7 +193,8 @@ func (j *Job) take(line int, words []string) []string {
 	}
 	switch r := j.set(name, value); {
 	case r.invalid:
-		note.Message, note.Hint = message.New("sbatch.invalid_value"), r.hint
+		note.Message = message.New("sbatch.invalid_value")
+		note.Hint = r.hint
 		j.Errors = append(j.Errors, note)
 	case r.ignored:
 		note.Hint = r.hint
@@ -248,7 +252,8 @@ func split(text string) (words []string, closed bool) {
 	for _, r := range text + " " {
 		switch {
 		case escaped:
-			word, escaped = append(word, r), false
+			word = append(word, r)
+			escaped = false
 		case r == '\\' && quote != '\'':
 			escaped, inWord = true, true
 		case quote != 0 && r == quote:
@@ -256,16 +261,20 @@ func split(text string) (words []string, closed bool) {
 		case quote != 0:
 			word = append(word, r)
 		case r == '"' || r == '\'':
-			quote, inWord = r, true
+			quote = r
+			inWord = true
 		case slices.Contains([]rune{' ', '\t', '\r', '\u00a0', '#'}, r):
 			if inWord {
-				words, word, inWord = append(words, string(word)), nil, false
+				words = append(words, string(word))
+				word = nil
+				inWord = false
 			}
 			if r == '#' {
 				return words, true
 			}
 		default:
-			word, inWord = append(word, r), true
+			word = append(word, r)
+			inWord = true
 		}
 	}
 	return words, quote == 0

@@ -113,7 +113,8 @@ func (j *Job) setSignal(value string) result {
 		flags, rest = "", flags
 	}
 	name, seconds, timed := strings.Cut(rest, "@")
-	before, ok := 60, true
+	before := 60
+	ok := true
 	if timed {
 		before, ok = number(seconds, 65535)
 	}
@@ -144,9 +145,11 @@ func (j *Job) setTime(value string) bool {
 	const day = 24 * time.Hour
 	days, clock, hasDays := strings.Cut(value, "-")
 	if !hasDays {
-		days, clock = "0", value
+		days = "0"
+		clock = value
 	}
-	fields, units := strings.Split(clock, ":"), []time.Duration{time.Hour, time.Minute, time.Second}
+	fields := strings.Split(clock, ":")
+	units := []time.Duration{time.Hour, time.Minute, time.Second}
 	if !hasDays && len(fields) < len(units) {
 		units = units[1:]
 	}
@@ -176,7 +179,8 @@ func (j *Job) setResources(value string) result {
 		case name == "":
 			return check(false, message.New("sbatch.hint_gpus"))
 		case strings.EqualFold(name, "none"):
-			j.HasGPUs, j.GPUsPerNode = true, 0
+			j.HasGPUs = true
+			j.GPUsPerNode = 0
 		case name != "gpu":
 			r = result{ignored: true, hint: message.New("sbatch.hint_only_gpus")}
 		case hasRest:
@@ -197,20 +201,25 @@ func (j *Job) setResources(value string) result {
 func (j *Job) setGPUs(field *int, value string) result {
 	kind, count, hasKind := strings.Cut(value, ":")
 	if !hasKind {
-		kind, count = "", value
+		kind = ""
+		count = value
 		if value != "" && strings.ContainsAny(strings.ToLower(value), "abcdefghijklmnopqrstuvwxyz") && !strings.Contains(value, "$") {
-			kind, count = value, "1"
+			kind = value
+			count = "1"
 		}
 	}
 	n, ok := number(count, maxCount)
-	j.HasGPUs, j.GPUType, *field = true, kind, n
+	j.HasGPUs = true
+	j.GPUType = kind
+	*field = n
 	return check(ok && !strings.Contains(kind, ","), message.New("sbatch.hint_gpus"))
 }
 
 // setArray parses a list of INDEX and FIRST-LAST[:STEP], followed by an optional %LIMIT.
 func (j *Job) setArray(value string) bool {
 	list, limit, limited := strings.Cut(value, "%")
-	j.Array, j.ArrayLimit = nil, 0
+	j.Array = nil
+	j.ArrayLimit = 0
 	if limited {
 		n, ok := number(limit, maxIndex)
 		if !ok {
@@ -218,7 +227,8 @@ func (j *Job) setArray(value string) bool {
 		}
 		j.ArrayLimit = min(n, MaxArray)
 	}
-	indexes, listed := map[int]bool{}, 0
+	indexes := map[int]bool{}
+	listed := 0
 	for item := range strings.SplitSeq(strings.Trim(list, "[]"), ",") {
 		span, stepText, hasStep := strings.Cut(item, ":")
 		from, to, isRange := strings.Cut(span, "-")
@@ -252,7 +262,9 @@ func (j *Job) setArray(value string) bool {
 func (j *Job) setDependencies(value string) result {
 	var r result
 	invalid := check(false, message.New("sbatch.hint_dependency"))
-	j.AfterOK, j.AfterAny, j.AfterNotOK = nil, nil, nil
+	j.AfterOK = nil
+	j.AfterAny = nil
+	j.AfterNotOK = nil
 	for item := range strings.SplitSeq(value, ",") {
 		kind, ids, hasKind := strings.Cut(item, ":")
 		if item == "singleton" {
@@ -260,7 +272,8 @@ func (j *Job) setDependencies(value string) result {
 			continue
 		}
 		if !hasKind {
-			kind, ids = "afterany", item
+			kind = "afterany"
+			ids = item
 		}
 		list := map[string]*[]uint64{"afterok": &j.AfterOK, "afterany": &j.AfterAny, "afternotok": &j.AfterNotOK}[kind]
 		if list == nil {

@@ -90,7 +90,9 @@ func (d *demand) allowancesOf(user, project string) []*allowance {
 			found = append(found, a)
 		}
 	}
-	s.last, s.user, s.project = found, user, project
+	s.last = found
+	s.user = user
+	s.project = project
 	return found
 }
 
@@ -153,7 +155,8 @@ func (p *pass) reserve(b *batch, n *need, experiment uint64) {
 	}
 	for _, a := range b.allowances {
 		if a.reservedFor == 0 {
-			a.reserved, a.reservedFor = n.gpusAtOnce(), experiment
+			a.reserved = n.gpusAtOnce()
+			a.reservedFor = experiment
 		}
 	}
 }
@@ -221,7 +224,9 @@ func (p *pass) lendIdle(queue []*fsm.Queued) {
 			r.backfill = "" // it gives way to every experiment
 		}
 		a := &p.plan.Assignments[len(p.plan.Assignments)-1]
-		a.Borrowed, a.Backfill, b.running = true, r.backfill, append(b.running, q.ID)
+		a.Borrowed = true
+		a.Backfill = r.backfill
+		b.running = append(b.running, q.ID)
 		for _, a := range b.allowances {
 			if a.counts(r) {
 				a.used += r.gpus
@@ -254,7 +259,8 @@ func (s *survey) possible(n *need) bool {
 				fit++
 			}
 		}
-		n.judged, n.couldStart = true, fit >= n.nodes
+		n.judged = true
+		n.couldStart = fit >= n.nodes
 	}
 	return n.couldStart
 }
@@ -283,9 +289,11 @@ func (ex *explainer) missingAllowance(a *allowance, n *need) (blocking []uint64,
 	if !a.Allows(gpus) {
 		return nil, message.New("plan.raise_limit")
 	}
-	blocking, lack := ex.holders(a), int(max(1, a.used+gpus-a.Most))
+	blocking = ex.holders(a)
+	lack := int(max(1, a.used+gpus-a.Most))
 	if a.Allows(a.used + gpus) {
-		blocking, lack = distinct(append(blocking, a.reservedFor)), int(a.used+a.reserved+gpus-a.Most)
+		blocking = distinct(append(blocking, a.reservedFor))
+		lack = int(a.used + a.reserved + gpus - a.Most)
 	}
 	return blocking, whenEnded(message.New("plan.fewer_gpus_used", "count", lack, "who", a.Name()), blocking, lack)
 }

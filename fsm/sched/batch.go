@@ -61,12 +61,14 @@ type batch struct {
 func (b *batch) full() bool { return b.spec.MaxParallel > 0 && len(b.running) >= b.spec.MaxParallel }
 
 func (d *demand) needOf(b *batch, q *fsm.Queued) *need {
-	e, entries := q.Experiment, d.reserver.entriesOf(q)
+	e := q.Experiment
+	entries := d.reserver.entriesOf(q)
 	var recipient uint64
 	if d.reserver.slicer.recipients[q.ID] != nil {
 		recipient = q.ID
 	}
-	spec, typical := b.spec, q.Ordinary || (e.Attempts == 0 && e.Needs == nil && e.Data == nil)
+	spec := b.spec
+	typical := q.Ordinary || (e.Attempts == 0 && e.Needs == nil && e.Data == nil)
 	if typical && b.need != nil && b.need.entries == entries && b.need.recipient == recipient {
 		return b.need
 	}
@@ -74,8 +76,11 @@ func (d *demand) needOf(b *batch, q *fsm.Queued) *need {
 		spec = &q.Submission.Spec
 	}
 	k := keyOf(spec, d.s.hasGPU)
-	k.entries, k.share, k.leastMemory = entries, d.s.shareOf(q, &k), e.LeastMemory
-	k.inputText, k.recipient = inputText(b.user, spec), recipient
+	k.entries = entries
+	k.share = d.s.shareOf(q, &k)
+	k.leastMemory = e.LeastMemory
+	k.inputText = inputText(b.user, spec)
+	k.recipient = recipient
 	k.account = d.s.outsiders[b.user]
 	if typical {
 		b.need = d.intern(k, b, spec, nil)
@@ -91,9 +96,11 @@ func (d *demand) needOf(b *batch, q *fsm.Queued) *need {
 		// The machine works again if it is in service, but the run may have brought it down.
 		k.avoid = e.AvoidNode
 	case last != nil && last.Class == fsm.ClassNeighbor: // the cause has been stopped, so do not wait for another machine
-		k.avoid, k.harmed = e.AvoidNode, true
+		k.avoid = e.AvoidNode
+		k.harmed = true
 	case e.AvoidNode != "":
-		k.avoid, k.strictly = e.AvoidNode, e.NotBefore.Add(d.s.limits.AvoidFor).After(d.s.now)
+		k.avoid = e.AvoidNode
+		k.strictly = e.NotBefore.Add(d.s.limits.AvoidFor).After(d.s.now)
 	}
 	if from := d.s.view.StagingSource(e); from != nil {
 		var home []string
@@ -106,7 +113,8 @@ func (d *demand) needOf(b *batch, q *fsm.Queued) *need {
 		k.home = strings.Join(slices.DeleteFunc(home, func(id string) bool { return id == k.avoid }), " ")
 	}
 	if holder := d.s.view.OutputHolder(e); holder != nil {
-		k.home, k.stays = holder.Node, true
+		k.home = holder.Node
+		k.stays = true
 		if k.avoid == k.home {
 			k.avoid = ""
 		}
@@ -144,7 +152,8 @@ func (d *demand) intern(k needKey, b *batch, spec *fsm.Spec, lacks map[string]fs
 	n := d.needs[k]
 	if n == nil {
 		n = newNeed(d.s.view, k, spec)
-		n.faults, n.lacks = b.faults, lacks
+		n.faults = b.faults
+		n.lacks = lacks
 		d.s.failures.exclude(n, b.id, b.user, spec)
 		if k.inputText != "" {
 			d.s.require(n, b.user, spec)
@@ -182,7 +191,8 @@ func (d *demand) batchOf(stored *fsm.Batch) *batch {
 }
 
 func (d *demand) newBatch(stored *fsm.Batch) *batch {
-	id, spec := stored.ID, &stored.Spec
+	id := stored.ID
+	spec := &stored.Spec
 	if shared := d.s.view.Batch(id); stored.Count > 1 && shared != nil { // stored may be an edited copy
 		spec = &shared.Spec
 	}

@@ -159,7 +159,8 @@ func (rs *reserver) entriesOf(q *fsm.Queued) string {
 }
 
 func (rs *reserver) open(c *claim) *claim {
-	c.index, rs.claims = len(rs.claims), append(rs.claims, c)
+	c.index = len(rs.claims)
+	rs.claims = append(rs.claims, c)
 	return c
 }
 

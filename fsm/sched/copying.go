@@ -23,7 +23,8 @@ type Copying struct {
 
 // Copies returns the copies that the given experiments wait for. Those without any are omitted.
 func Copies(in Input, ids []uint64) map[uint64]Copying {
-	ex, all := watching(in, in.View.Queue(), ids...).explainer(), map[uint64]Copying{}
+	ex := watching(in, in.View.Queue(), ids...).explainer()
+	all := map[uint64]Copying{}
 	for _, id := range ids {
 		if c := ex.copyingFor(id); c != nil {
 			all[id] = *c
@@ -42,7 +43,8 @@ func (ex *explainer) copyingFor(ids ...uint64) *Copying {
 	var on []*machine
 	for _, id := range ids {
 		if b, booked := ex.bookings[id]; booked && ex.outcomes[id].cause == noSlot {
-			n, on = b.need, append(on, b.on...)
+			n = b.need
+			on = append(on, b.on...)
 		}
 	}
 	slices.SortFunc(on, byName)
@@ -63,13 +65,18 @@ func (ct *copyTracker) copying(n *need, on ...*machine) *Copying {
 				trees = append(trees, in)
 			}
 			c.Nodes = append(c.Nodes, m.Name)
-			c.Done, c.Total, c.Rate, c.Left = c.Done+d.done, c.Total+d.total, c.Rate+d.rate, max(c.Left, d.arrives-ct.clock.at)
+			c.Done = c.Done + d.done
+			c.Total = c.Total + d.total
+			c.Rate = c.Rate + d.rate
+			c.Left = max(c.Left, d.arrives-ct.clock.at)
 		}
 	}
 	if trees == nil {
 		return nil
 	}
-	c.What, c.Nodes, c.Left = message.New("plan.inputs", "inputs", namesOfInputs(trees)), slices.Compact(c.Nodes), coarse(c.Left)
+	c.What = message.New("plan.inputs", "inputs", namesOfInputs(trees))
+	c.Nodes = slices.Compact(c.Nodes)
+	c.Left = coarse(c.Left)
 	return &c
 }
 
@@ -84,7 +91,8 @@ func (c *Copying) progress() message.Message {
 
 // withCopies adds the effect of copies to the reason why a watched experiment has no slot.
 func (ex *explainer) withCopies(id uint64, n *need, s said, reason message.Message) message.Message {
-	b, c := ex.bookings[id], ex.copyingFor(id)
+	b := ex.bookings[id]
+	c := ex.copyingFor(id)
 	switch {
 	case c != nil && (!b.queued || s.onlyCopies):
 		return message.New("plan.copying", "inputs", c.What, "nodes", few(c.Nodes), "progress", c.progress())

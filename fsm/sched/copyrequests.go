@@ -74,7 +74,8 @@ func (p *pass) cancelUnused(users map[string][]*fsm.Queued) {
 // retryPins asks again for the pinned copies that have failed, since a pin stays in effect.
 func (p *pass) retryPins() {
 	for t, h := range FailedPins(p.view) {
-		st, m := p.copies.locate(t.ID), p.byID[h.Node]
+		st := p.copies.locate(t.ID)
+		m := p.byID[h.Node]
 		switch {
 		case p.copies.backsOff(h):
 			p.plan.wake(p.now, retryAt(h))

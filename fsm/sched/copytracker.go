@@ -103,7 +103,8 @@ func (ct *copyTracker) holds(m *machine, st *locatedTree) bool {
 // estimate estimates the copy of a tree to a machine whose link it shares with other copies.
 func (ct *copyTracker) estimate(st *locatedTree, m *machine, others int) *treeCopy {
 	d := &treeCopy{locatedTree: st, to: m, total: int64(st.Bytes), space: ct.spaceFor(st, m)}
-	rest, rate := d.total, m.inputs.Rate
+	rest := d.total
+	rate := m.inputs.Rate
 	if rate <= 0 {
 		rate = defaultRate
 	}
@@ -113,11 +114,16 @@ func (ct *copyTracker) estimate(st *locatedTree, m *machine, others int) *treeCo
 	files := time.Duration(st.Files) * perFile
 	if i := slices.IndexFunc(m.inputs.Transfers, func(t Transfer) bool { return t.Tree == st.ID }); i >= 0 && m.inputs.Transfers[i].Total > 0 {
 		t := m.inputs.Transfers[i]
-		d.total, d.done, d.rate = t.Total, min(max(0, t.Done), t.Total), max(0, t.Rate)
+		d.total = t.Total
+		d.done = min(max(0, t.Done), t.Total)
+		d.rate = max(0, t.Rate)
 		rest = d.total - d.done
-		d.space, files = min(d.space, part(int64(st.Occupied()), rest, d.total)), time.Duration(part(int64(files), rest, d.total))
+		d.space = min(d.space, part(int64(st.Occupied()), rest, d.total))
+		files = time.Duration(part(int64(files), rest, d.total))
 		if d.rate > 0 {
-			rate, files, others = d.rate, 0, 0 // the measured rate accounts for both
+			rate = d.rate // the measured rate accounts for both
+			files = 0
+			others = 0
 		}
 	}
 	d.arrives = never

@@ -43,7 +43,8 @@ const lookAheadQueue = 900
 
 // Predict returns all estimates for the price of one. They equal those of Why.
 func Predict(in Input) Predictions {
-	es, whole := newEstimator(in), in.View.Queue()
+	es := newEstimator(in)
+	whole := in.View.Queue()
 	o := Predictions{Starts: map[uint64]Estimate{}, Ends: map[uint64]Estimate{}, Sweeps: map[uint64]Estimate{}}
 	queue := whole[:min(len(whole), lookAheadQueue+timelineDepth*es.present.cards)]
 	line := timeline{on: map[*card][]*run{}, planned: map[*card]int{}}
@@ -53,7 +54,8 @@ func Predict(in Input) Predictions {
 		line.note(p)
 		at := p.now
 		if first { // a later pass may have the same time, but waits for a run that is due to end
-			at, first = time.Time{}, false
+			at = time.Time{}
+			first = false
 		}
 		o.Free = p.noteFree(o.Free, at)
 		return true
@@ -145,9 +147,12 @@ func (es *estimator) runTime(r *run, f forecast.Forecast) runTime {
 		es.inspect(r, &t)
 	}
 	if t.trouble || !t.Reliable() {
-		t.Basis, t.Low = forecast.BasisNone, min(f.Low, f.Expected/10)
+		t.Basis = forecast.BasisNone
+		t.Low = min(f.Low, f.Expected/10)
 		if r.batch.Spec.TimeLimit > 0 {
-			t.Basis, t.Expected, t.High = forecast.BasisLimit, max(0, limit), max(0, limit)
+			t.Basis = forecast.BasisLimit
+			t.Expected = max(0, limit)
+			t.High = max(0, limit)
 		}
 		if !t.trouble && (t.Basis == forecast.BasisLimit || !t.untimed) {
 			t.basis = basisOf(t.Basis)
@@ -165,11 +170,14 @@ func (es *estimator) inspect(r *run, t *runTime) {
 		case !part.Open():
 		case !heard || h.Heard > max(offlineAfter, es.present.limits.MaxHeard):
 			t.basis = message.New("plan.unknown_offline", "experiment", r.experiment, "node", es.present.nameOf(part.Node))
-			t.trouble, t.offline, t.Overrun = true, true, false
+			t.trouble = true
+			t.offline = true
+			t.Overrun = false
 			return
 		case measured.Silent || slices.Contains(h.Stalled, r.attempt.Token):
 			t.basis = message.New("plan.unknown_stalled", "experiment", r.experiment)
-			t.trouble, t.Overrun = true, false
+			t.trouble = true
+			t.Overrun = false
 			return
 		case measured.Epochs > 0 && t.Basis == forecast.BasisProgress:
 			t.basis = message.New("plan.basis_epochs", "epochs", measured.Epochs)
@@ -181,7 +189,8 @@ func (es *estimator) inspect(r *run, t *runTime) {
 		}
 	}
 	if t.Overrun {
-		t.basis, t.trouble = message.New("plan.unknown_overrun", "experiment", r.experiment), true
+		t.basis = message.New("plan.unknown_overrun", "experiment", r.experiment)
+		t.trouble = true
 	}
 }
 
@@ -235,12 +244,14 @@ func (es *estimator) simulate(in scenario, queue []*fsm.Queued, more func(*pass,
 	sim := simulation{s, slices.Clone(queue)}
 	tr.cut = sim.lookAhead(func(p *pass) bool {
 		if q := p.reserver.promised; q != nil && p.at == 0 {
-			tr.promised, tr.startsBy = q.ID, p.reserver.startsBy(q.ID)
+			tr.promised = q.ID
+			tr.startsBy = p.reserver.startsBy(q.ID)
 		}
 		started := s.runs[len(s.runs)-len(p.plan.Assignments):]
 		for i, a := range p.plan.Assignments {
 			if tr.last[a.Experiment] == nil {
-				tr.first[a.Experiment], tr.on[a.Experiment] = started[i], []string{a.Node}
+				tr.first[a.Experiment] = started[i]
+				tr.on[a.Experiment] = []string{a.Node}
 				for _, other := range a.Others {
 					tr.on[a.Experiment] = append(tr.on[a.Experiment], other.Node)
 				}
@@ -346,7 +357,8 @@ func (es *estimator) startIn(all *traces, id uint64) Estimate {
 	if es.unstartable(id) {
 		return Estimate{Basis: message.New("source.unknown_start")}
 	}
-	soonest, wait := all[early].starts(id), all[expected].starts(id)
+	soonest := all[early].starts(id)
+	wait := all[expected].starts(id)
 	if wait >= never || (all[early].guess <= soonest && wait-soonest > vagueGap && wait/vagueRatio > soonest) {
 		return es.unknownStart(all, id)
 	}
@@ -422,12 +434,14 @@ func (es *estimator) sweepEnd(all *traces, members []uint64, o Predictions) Esti
 		}
 	}
 	at := func(s scenario) time.Duration {
-		last, ended := time.Duration(0), 0
+		last := time.Duration(0)
+		ended := 0
 		for _, id := range members {
 			_, running := o.Ends[id]
 			_, pending := o.Starts[id]
 			if end := all[s].ends(id); end < never {
-				last, ended = max(last, end), ended+1
+				last = max(last, end)
+				ended = ended + 1
 			} else if running || (pending && !all[s].cut) {
 				return never
 			}

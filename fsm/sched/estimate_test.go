@@ -141,7 +141,8 @@ func TestWeakHistoryGivesNoTime(t *testing.T) {
 			s := program("train")
 			s.TimeLimit = fsm.Duration(c.limit)
 			running, waiting := w.launch(s), w.launch(program("next"))
-			end, start := *sched.Why(w.input(), running).End, *sched.Why(w.input(), waiting).Estimate
+			end := *sched.Why(w.input(), running).End
+			start := *sched.Why(w.input(), waiting).Estimate
 			if c.want == 0 {
 				w.expectUnknown(end, "plan.unknown_length")
 				w.expectUnknown(start, "plan.unknown_others")
@@ -246,7 +247,8 @@ func TestWorkBeforeAResumeCounts(t *testing.T) {
 			first := w.current(id)
 			start := &fsm.Start{Node: "gpu1", BootID: "boot", Restored: &fsm.Restored{Token: first.Token}}
 			if c.saveAt > 0 {
-				w.now, start.Resumed = epoch.Add(c.saveAt), &fsm.Resumed{Token: first.Token, Seq: 1}
+				w.now = epoch.Add(c.saveAt)
+				start.Resumed = &fsm.Resumed{Token: first.Token, Seq: 1}
 				w.do(&fsm.Publish{Token: first.Token, Node: "gpu1", Seq: 1, Path: "last.pt", Files: 1, Size: 1, Digest: strings.Repeat("0", 64)})
 			}
 			w.now = epoch.Add(40 * m)
@@ -278,7 +280,8 @@ func TestWhyNamesThePlannedMachineAndPosition(t *testing.T) {
 		w.launch(s)
 	}
 	blocked := gpus(1)
-	blocked.After, blocked.Priority = []uint64{1}, fsm.High
+	blocked.After = []uint64{1}
+	blocked.Priority = fsm.High
 	w.submit(blocked, 3)
 	id := w.launch(limited(4, time.Hour))
 
@@ -403,7 +406,8 @@ func TestEstimatesAreConsistent(t *testing.T) {
 		l := drawLab(t)
 		for range l.draw(1, 12) {
 			l.add(func(s *fsm.Spec) {
-				s.TimeLimit, s.Resumable = s.TimeLimit*fsm.Duration(l.draw(0, 2)), new(l.draw(0, 1) == 1)
+				s.TimeLimit = s.TimeLimit * fsm.Duration(l.draw(0, 2))
+				s.Resumable = new(l.draw(0, 1) == 1)
 			})
 			l.pass(tick * time.Duration(l.draw(0, 2)))
 			for a := range l.state.View().Open("") {
@@ -420,9 +424,11 @@ func TestEstimatesAreConsistent(t *testing.T) {
 				continue
 			}
 			x := sched.Why(in, e.ID)
-			got, want := x.Estimate, o.Starts[e.ID]
+			got := x.Estimate
+			want := o.Starts[e.ID]
 			if e.Status == fsm.Running {
-				got, want = x.End, o.Ends[e.ID]
+				got = x.End
+				want = o.Ends[e.ID]
 			}
 			switch {
 			case *got != want:

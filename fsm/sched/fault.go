@@ -88,7 +88,8 @@ func (ff faultFinder) faultsOf(n *fsm.Node) []*Fault {
 // so, some of its runs fail on their own, and a few consecutive failures on one machine are
 // coincidence.
 func (ff faultFinder) failsElsewhere(n *fsm.Node, group []fsm.Strike) bool {
-	program, since := group[0].Program, group[0].At.Add(-firstPause)
+	program := group[0].Program
+	since := group[0].At.Add(-firstPause)
 	for other := range ff.view.Nodes() {
 		if other.ID != n.ID && slices.ContainsFunc(other.Strikes, func(s fsm.Strike) bool { return s.Program == program && s.At.After(since) }) {
 			return true
@@ -137,7 +138,8 @@ func (ff faultFinder) ownFault(batch uint64) bool {
 }
 
 func (ff faultFinder) failsByItself(batch uint64) bool {
-	nodes, first := 0, time.Time{}
+	nodes := 0
+	first := time.Time{}
 	for n := range ff.view.Nodes() {
 		if i := slices.IndexFunc(n.Strikes, func(s fsm.Strike) bool { return s.Batch == batch }); i >= 0 {
 			nodes++
@@ -211,7 +213,8 @@ func (p *pass) releaseHalted() {
 			continue
 		}
 		if e.Batch != batch {
-			batch, works = e.Batch, worksSince(p.view, p.now, e.Batch, time.Time{})
+			batch = e.Batch
+			works = worksSince(p.view, p.now, e.Batch, time.Time{})
 		}
 		if works || !e.NotBefore.After(p.now) {
 			p.plan.Releases = append(p.plan.Releases, e.ID)

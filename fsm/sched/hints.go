@@ -17,9 +17,11 @@ func (ex *explainer) hints(in Input, queue []*fsm.Queued, o outcome) (hints []me
 		return nil
 	}
 	startsWith := func(change func(*fsm.Spec)) bool {
-		q, b := *o.queued, *o.queued.Submission
+		q := *o.queued
+		b := *o.queued.Submission
 		change(&b.Spec)
-		b.ID, q.Submission = 0, &b // detach it from the rest of its sweep
+		b.ID = 0
+		q.Submission = &b // detach it from the rest of its sweep
 		changed := slices.Clone(queue)
 		changed[slices.Index(queue, o.queued)] = &q
 		trial := newSurvey(in).newPass()
@@ -80,7 +82,8 @@ func (ex *explainer) directoryHints(n *need, e *fsm.Experiment, matches []match)
 				having = append(having, cmdline.ShellWord(v.Name))
 			}
 		}
-		name, quoted := spec.DatasetNameFor(d.path, taken), cmdline.ShellWord(d.path)
+		name := spec.DatasetNameFor(d.path, taken)
+		quoted := cmdline.ShellWord(d.path)
 		taken[name] = true
 		registered := ex.s.view.DatasetAt(e.User, d.path)
 		switch {

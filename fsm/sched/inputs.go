@@ -85,7 +85,8 @@ const mostFailures = 2
 func (s *survey) attainable(n *need, in input) bool {
 	// A machine that restarts or misses a few reports must not change what a run gets.
 	returns := func(m *machine) bool { return !m.online && m.quiet < s.limits.AvoidFor }
-	sourced, able := in.online || slices.ContainsFunc(in.offline, returns), 0
+	sourced := in.online || slices.ContainsFunc(in.offline, returns)
+	able := 0
 	for _, m := range s.machines {
 		if !incompatible(in.Tree, m.Node, n.gpus > 0).IsZero() {
 			continue
@@ -200,7 +201,8 @@ func (ct *copyTracker) obstacles(missing []input, m *machine) message.Message {
 			return why
 		}
 	}
-	space, room := ct.spaceOn(m, missing), m.cacheRoom()
+	space := ct.spaceOn(m, missing)
+	room := m.cacheRoom()
 	if space > room {
 		why := message.New("plan.node_no_room", "inputs", namesOfInputs(missing), "size", bytesize.GiB(uint64(space)), "room", bytesize.GiB(uint64(room)))
 		return withAdvice(why, m.diskAdvice)

@@ -37,7 +37,8 @@ func drawRunsWithInputs(t *rapid.T, healthy bool) *world {
 		}.inputStatus()
 		w.health[n.ID] = h
 	}
-	node, trees := rapid.SampledFrom(nodes), []string{"cats", "pets", "torch"}
+	node := rapid.SampledFrom(nodes)
+	trees := []string{"cats", "pets", "torch"}
 	for _, name := range trees[:2] {
 		w.addDataset(scenarioTree{Name: name, GiB: rapid.SampledFrom([]uint64{0, 5, 50, 500}).Draw(t, "size"), On: node.Draw(t, "holder")})
 	}
@@ -88,7 +89,8 @@ func (w *world) wanted() (list []sched.Copy) {
 func TestRunsStartOnlyWithTheirData(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := drawRunsWithInputs(t, false)
-		view, plan := w.state.View(), w.plan()
+		view := w.state.View()
+		plan := w.plan()
 		for _, a := range plan.Assignments {
 			spec := view.Spec(view.Experiment(a.Experiment))
 			for _, s := range slots(a) {
@@ -111,12 +113,14 @@ func TestCopiesAreFeasibleAndStable(t *testing.T) {
 		w := drawRunsWithInputs(t, false)
 		var asked []sched.Copy
 		for round := 0; ; round++ {
-			view, plan := w.state.View(), w.plan()
+			view := w.state.View()
+			plan := w.plan()
 			if len(plan.Wanted)+len(plan.Unwanted) == 0 {
 				break
 			}
 			for _, c := range plan.Wanted {
-				tree, h := view.Tree(c.Tree), w.health[c.Node]
+				tree := view.Tree(c.Tree)
+				h := w.health[c.Node]
 				online := func(h fsm.Holder) bool { return w.health[h.Node].Heard <= 3*time.Second }
 				space := int64(tree.Bytes)
 				for _, o := range distinctCopies(append(w.wanted(), plan.Wanted...)) {
@@ -162,7 +166,8 @@ func TestEveryRunWithInputsStarts(t *testing.T) {
 		w := drawRunsWithInputs(t, true)
 		for {
 			w.settle()
-			view, copies := w.state.View(), w.wanted()
+			view := w.state.View()
+			copies := w.wanted()
 			open := slices.Collect(view.Open(""))
 			for _, a := range open {
 				for _, in := range view.Spec(view.Experiment(a.Experiment)).Inputs {
@@ -303,7 +308,8 @@ func TestUnchangedNoticesInputs(t *testing.T) {
 		w.health["gpu2"] = h
 		w.submit(w.using(gpus(1), "pets"), 3)
 		w.settle()
-		before, plan := w.input(), w.plan()
+		before := w.input()
+		plan := w.plan()
 		c.change(w, &h.Inputs)
 		w.health = map[string]sched.Health{"gpu1": w.health["gpu1"], "gpu2": h}
 		if got := sched.Unchanged(before, plan, w.input()); got != c.same {

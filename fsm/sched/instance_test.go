@@ -14,7 +14,8 @@ func TestInstancesAreGivenOneByOne(t *testing.T) {
 	w := newWorld(t)
 	n := gpuNode("gpu1", 4, "H100 MIG 1g.10gb", 9984*mib)
 	for i := range n.GPUs {
-		n.GPUs[i].UUID, n.GPUs[i].Index = "MIG-"+strconv.Itoa(i), 100+i
+		n.GPUs[i].UUID = "MIG-" + strconv.Itoa(i)
+		n.GPUs[i].Index = 100 + i
 	}
 	w.join(n)
 	if fit := sched.Preview(w.input(), "ana", new(gpus(1)), 3); fit.Now != 3 {

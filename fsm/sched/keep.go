@@ -55,7 +55,8 @@ func (rs *reserver) slotsOf(slots []slot, q *fsm.Queued, n *need, v match) []slo
 		}
 	}
 	for _, c := range v.asked {
-		s, next := n.standing(c), n.barredBy(c.claims)
+		s := n.standing(c)
+		next := n.barredBy(c.claims)
 		switch {
 		case s == usable:
 			add(c, nil)
@@ -137,10 +138,12 @@ func (rs *reserver) costOf(slots []slot) time.Duration {
 		if s.guessed {
 			left = unknownDelay + left/3
 			if len(s.runs) == 0 || !slices.Contains(counted, s.runs[0]) {
-				guesses, counted = min(never/4, guesses+left), append(counted, s.runs...)
+				guesses = min(never/4, guesses+left)
+				counted = append(counted, s.runs...)
 			}
 		}
-		wait, busy = max(wait, left), busy+left/time.Duration(len(slots))
+		wait = max(wait, left)
+		busy = busy + left/time.Duration(len(slots))
 	}
 	if !unbounded(slots) {
 		return wait
@@ -182,7 +185,8 @@ func slotsIn(options []option, machines int) (slots []slot) {
 func (rs *reserver) keep(q *fsm.Queued, slots []slot, promised time.Duration) *claim {
 	c := rs.open(&claim{experiment: q, start: rs.s.at, known: true, limitBy: promised, forecastBy: promised})
 	for _, s := range slots {
-		c.start, c.known = max(c.start, s.free), c.known && !s.guessed
+		c.start = max(c.start, s.free)
+		c.known = c.known && !s.guessed
 		for _, r := range s.runs {
 			if r.stopping || rs.makesWay(r, q, s.machine) {
 				continue
@@ -203,7 +207,10 @@ func (rs *reserver) keep(q *fsm.Queued, slots []slot, promised time.Duration) *c
 	}
 	c.limitBy = max(c.limitBy, c.start)
 	if rs.s.limits.NoBackfill {
-		c.limitBy, c.forecastBy, c.stoppable, c.pausable = 0, 0, false, false
+		c.limitBy = 0
+		c.forecastBy = 0
+		c.stoppable = false
+		c.pausable = false
 	}
 	rs.put(c, slots)
 	return c
@@ -267,7 +274,8 @@ func (rs *reserver) keepFor(q *fsm.Queued, n *need) {
 	// While there is a promise, no second machine is emptied for a time that nothing bounds.
 	second := rs.promised != nil && q.Priority <= rs.promised.Priority && unbounded(slots)
 	if q == rs.promised && (second || slots == nil) {
-		slots, second = rs.promisedSlots, false
+		slots = rs.promisedSlots
+		second = false
 	}
 	cleared := rs.clear(q, slots)
 	if !cleared && !second {

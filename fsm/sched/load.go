@@ -117,10 +117,16 @@ func (s *survey) runOf(p *fsm.OpenPart) *run {
 		return s.gangs[a]
 	}
 	r := s.newRun()
-	r.experiment, r.batch, r.attempt = p.Experiment, p.Batch, a
+	r.experiment = p.Experiment
+	r.batch = p.Batch
+	r.attempt = a
 	if !p.Ordinary {
-		r.share, r.backfill, r.stopping, r.assigned = a.Share, a.Backfill, !a.Preempting.IsZero(), a.State == fsm.AttemptAssigned
-		r.borrowed, r.overtook = a.Borrowed, a.Overtook
+		r.share = a.Share
+		r.backfill = a.Backfill
+		r.stopping = !a.Preempting.IsZero()
+		r.assigned = a.State == fsm.AttemptAssigned
+		r.borrowed = a.Borrowed
+		r.overtook = a.Overtook
 		if a.Pause != nil && (a.Pause.Committed() || !r.stopping) {
 			r.request = request{waiter: a.Pause.For, made: min(0, a.Pause.At.Sub(s.began))}
 		}
@@ -137,7 +143,8 @@ func (s *survey) newRun() *run {
 		s.spareRuns = make([]run, 1+len(s.runs)/4)
 	}
 	r := &s.spareRuns[0]
-	s.runs, s.spareRuns = append(s.runs, r), s.spareRuns[1:]
+	s.runs = append(s.runs, r)
+	s.spareRuns = s.spareRuns[1:]
 	return r
 }
 
@@ -161,10 +168,17 @@ func (s *survey) addFormerHolders(m *machine) {
 const notReported = "not reported"
 
 func (m *machine) addCards() {
-	all, cards, runs := make([]card, len(m.GPUs)), make([]*card, len(m.GPUs)), make([]*run, len(m.GPUs))
+	all := make([]card, len(m.GPUs))
+	cards := make([]*card, len(m.GPUs))
+	runs := make([]*run, len(m.GPUs))
 	for i := range m.GPUs {
-		g, c := &m.GPUs[i], &all[i]
-		c.GPU, c.on, c.total, c.state, c.runs = g, m, g.Memory, notReported, runs[i:i:i+1]
+		g := &m.GPUs[i]
+		c := &all[i]
+		c.GPU = g
+		c.on = m
+		c.total = g.Memory
+		c.state = notReported
+		c.runs = runs[i : i : i+1]
 		at := i // machines report their GPUs in inventory order
 		if i >= len(m.reported) || m.reported[i].UUID != g.UUID {
 			at = slices.IndexFunc(m.reported, func(x GPUHealth) bool { return x.UUID == g.UUID })
@@ -172,17 +186,23 @@ func (m *machine) addCards() {
 		if at >= 0 {
 			c.measure(&m.reported[at])
 		}
-		cards[i], m.hasInstances = c, m.hasInstances || c.instance()
+		cards[i] = c
+		m.hasInstances = m.hasInstances || c.instance()
 	}
 	slices.SortStableFunc(cards, func(a, b *card) int { return cmp.Compare(a.Index, b.Index) })
 	m.cards = cards
 }
 
 func (c *card) measure(h *GPUHealth) {
-	c.state, c.foreignUser, c.astray = cmp.Or(h.State, "without a state"), h.ForeignUser, h.Astray
-	c.total, c.shared, c.exclusive = cmp.Or(h.MemoryTotal, c.Memory), h.Shared, h.Exclusive
+	c.state = cmp.Or(h.State, "without a state")
+	c.foreignUser = h.ForeignUser
+	c.astray = h.Astray
+	c.total = cmp.Or(h.MemoryTotal, c.Memory)
+	c.shared = h.Shared
+	c.exclusive = h.Exclusive
 	c.free = c.total - min(h.MemoryUsed, c.total)
-	c.foreign, c.foreignMemory = h.Foreign, h.ForeignMemory
+	c.foreign = h.Foreign
+	c.foreignMemory = h.ForeignMemory
 	if c.on.avoidOutside {
 		c.outside = h.Outside
 	}

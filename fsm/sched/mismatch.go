@@ -73,7 +73,8 @@ func (fh *failureHistory) exclude(n *need, batch uint64, user string, spec *fsm.
 		x.unbuilt = nil
 	}
 	if len(x.mismatches) > 0 && !fh.hasSubstitute(n, user, spec) {
-		x.mismatches, x.exhausted = nil, true
+		x.mismatches = nil
+		x.exhausted = true
 	}
 }
 

@@ -29,7 +29,8 @@ func mixedLab(t *testing.T, built fsm.Platform, machines ...string) *world {
 		capabilities := strings.Fields(machine)
 		n := gpuNode(fmt.Sprint("gpu", i+1), len(capabilities), "", 24*gib)
 		for j, c := range capabilities {
-			n.GPUs[j].Name, n.GPUs[j].Capability = "Model "+c, c
+			n.GPUs[j].Name = "Model " + c
+			n.GPUs[j].Capability = c
 		}
 		w.join(n)
 		w.complete(sched.Copy{Tree: "env", Node: n.ID})
@@ -83,7 +84,8 @@ func (w *world) runAll(run behavior) (failed int) {
 					finish = f
 				}
 			}
-			finish.Token, finish.Node = a.Token, p.Node
+			finish.Token = a.Token
+			finish.Node = p.Node
 			if finish.Class != fsm.ClassCompleted {
 				failed++
 			}
@@ -156,9 +158,12 @@ func TestHowAvoidanceEnds(t *testing.T) {
 			w.addEnvironment(scenarioTree{Name: "new", On: "gpu1"})
 			*next = w.using(gpus(1), "new")
 		}, 1},
-		"node resume":    {func(w *world, _ *fsm.Spec) { w.do(&fsm.Drain{Node: "gpu1"}) }, 1},
-		"a day":          {func(w *world, _ *fsm.Spec) { w.now = w.now.Add(24 * time.Hour) }, 1},
-		"naming the GPU": {func(_ *world, next *fsm.Spec) { next.Device.Node, next.Device.Indexes = "gpu1", []int{0} }, 1},
+		"node resume": {func(w *world, _ *fsm.Spec) { w.do(&fsm.Drain{Node: "gpu1"}) }, 1},
+		"a day":       {func(w *world, _ *fsm.Spec) { w.now = w.now.Add(24 * time.Hour) }, 1},
+		"naming the GPU": {func(_ *world, next *fsm.Spec) {
+			next.Device.Node = "gpu1"
+			next.Device.Indexes = []int{0}
+		}, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := mixedLab(t, fsm.Platform{}, "12.0 8.6")
@@ -225,7 +230,8 @@ func TestAMissingLibraryExcludesTheMachine(t *testing.T) {
 
 	// An image brings its own libraries.
 	w = mixedLab(t, fsm.Platform{}, "8.6", "8.6", "8.6")
-	spec.Image, spec.Command = "pytorch/pytorch", []string{"python", "train.py"}
+	spec.Image = "pytorch/pytorch"
+	spec.Command = []string{"python", "train.py"}
 	w.submit(spec, 1)
 	wantFailedAttempts(t, w.runAll(run), 1)
 	w.wantStatuses(map[fsm.Status]int{fsm.Failed: 1})
@@ -252,7 +258,8 @@ func TestALongRunSurvivesMeetingMismatchesAgain(t *testing.T) {
 		if p := w.plan(); len(p.GiveUps) > 0 {
 			t.Fatalf("the run is given up: %s", p.GiveUps[0].Reason)
 		}
-		finish.Token, finish.Node = w.do(&fsm.Assign{Experiment: 1, Node: node, GPUs: []string{node + "-0"}}).Token, node
+		finish.Token = w.do(&fsm.Assign{Experiment: 1, Node: node, GPUs: []string{node + "-0"}}).Token
+		finish.Node = node
 		w.start(w.current(1))
 		w.now = w.now.Add(length)
 		w.do(&finish)
@@ -360,11 +367,13 @@ func TestBlamingOneOfSeveralModelsIsLabelledAGuess(t *testing.T) {
 		spec := fsm.Spec{Device: fsm.Device{Kind: fsm.DeviceGPU, Count: 2}}
 		id := w.submit(spec, 1)[0]
 		w.settle()
-		a, finish := w.current(id), failure(noKernel, fsm.MismatchKernels)
+		a := w.current(id)
+		finish := failure(noKernel, fsm.MismatchKernels)
 		w.join(gpuNode("other", 2, "RTX 3090", 24*gib))
 		w.submit(spec, 1)
 		w.settle()
-		finish.Token, finish.Node = a.Token, a.Node
+		finish.Token = a.Token
+		finish.Node = a.Node
 		w.do(&finish)
 		reason := sched.Reasons(w.input(), []uint64{id})[id].String()
 		if !strings.Contains(reason, "no kernels for Model 12.0") || strings.Contains(reason, "a guess") != guessed {
@@ -377,7 +386,8 @@ func TestBlamingOneOfSeveralModelsIsLabelledAGuess(t *testing.T) {
 // as a worker does. It reports whether the attempt was rejected.
 func (w *world) invalidate(id uint64) bool {
 	w.t.Helper()
-	a, why := w.current(id), message.Plain(noKernel)
+	a := w.current(id)
+	why := message.Plain(noKernel)
 	w.do(&fsm.Observe{Token: a.Token, Node: a.Node, Mismatch: fsm.MismatchKernels, Invalid: why})
 	if !sched.HasOtherHardware(w.state.View(), w.current(id)) {
 		return false

@@ -46,7 +46,8 @@ func TestRunsWaitForAFileServerWithoutAGPU(t *testing.T) {
 
 	w.carry(p.Assignments)
 	w.end(other, fsm.ClassCompleted)
-	before, idle := w.input(), w.plan()
+	before := w.input()
+	idle := w.plan()
 	before.Health = maps.Clone(w.health)
 	report(nil)
 	if p = w.plan(); len(p.Assignments) != 1 || len(p.Withdrawals) > 0 || sched.Unchanged(before, idle, w.input()) {

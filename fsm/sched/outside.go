@@ -49,7 +49,8 @@ func (n *need) displaced(c *card) bool {
 		return false
 	}
 	own := c.outside != nil && n.account != "" && slices.Equal(c.outside.Accounts, []string{n.account})
-	kept, taken := c.outside != nil && !own, c.foreignMemory
+	kept := c.outside != nil && !own
+	taken := c.foreignMemory
 	if kept {
 		taken = max(taken, c.outside.Memory) // a process that has exited is likely to return
 	}
@@ -112,7 +113,8 @@ func (n *need) awaitedOutsiders(matches []match) any {
 		case v.fits():
 			fit++
 		case t.foreign > 0 && t.foreign+n.couldServe(v.asked) >= n.gpus:
-			freed, accounts = freed+1, append(accounts, t.users...)
+			freed = freed + 1
+			accounts = append(accounts, t.users...)
 		}
 	}
 	if fit >= n.nodes || fit+freed < n.nodes {

@@ -17,8 +17,14 @@ func TestWorkOutsideTheQueue(t *testing.T) {
 		}
 	}
 	exited := sched.GPUHealth{Outside: &sched.OutsideUse{Accounts: []string{"bob"}, Memory: 11 * gib, Left: 7 * time.Minute}}
-	idle, exclusive, unified, two := training(11), training(2), training(2), training(2)
-	idle.Outside, exclusive.Exclusive, unified.Shared, two.Outside.Accounts = nil, true, true, []string{"bob", "cy"}
+	idle := training(11)
+	exclusive := training(2)
+	unified := training(2)
+	two := training(2)
+	idle.Outside = nil
+	exclusive.Exclusive = true
+	unified.Shared = true
+	two.Outside.Accounts = []string{"bob", "cy"}
 	guessed := training(11)
 	guessed.Outside.Guessed = true
 	for name, c := range map[string]struct {
@@ -59,10 +65,12 @@ func TestWorkOutsideTheQueue(t *testing.T) {
 				w.end(id, fsm.ClassNeighbor)
 			}
 			w.card("gpu1-0", func(h *sched.GPUHealth) {
-				c.gpu.UUID, c.gpu.State = h.UUID, h.State
+				c.gpu.UUID = h.UUID
+				c.gpu.State = h.State
 				*h = c.gpu
 			})
-			starts, reason := len(w.plan().Assignments) > 0, sched.Reasons(w.input(), []uint64{id})[id].String()
+			starts := len(w.plan().Assignments) > 0
+			reason := sched.Reasons(w.input(), []uint64{id})[id].String()
 			if starts != (c.waits == "") || !strings.Contains(reason, c.waits) {
 				t.Errorf("starts: %t, reason: %s", starts, reason)
 			}
@@ -84,7 +92,8 @@ func TestNoRunIsPreemptedForAGPUThatIsUsedOutside(t *testing.T) {
 		t.Fatalf("without outside work, the plan is %+v", p)
 	}
 	w.card("gpu1-0", func(h *sched.GPUHealth) {
-		h.Foreign, h.Outside = true, &sched.OutsideUse{Accounts: []string{"bob"}}
+		h.Foreign = true
+		h.Outside = &sched.OutsideUse{Accounts: []string{"bob"}}
 	})
 	if p := w.plan(); len(p.Preemptions) != 0 {
 		t.Errorf("the plan is %+v", p)

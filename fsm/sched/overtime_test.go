@@ -41,7 +41,8 @@ func (l *busyLab) draw(least, most int) int { return rapid.IntRange(least, most)
 
 // add submits a run that has a time limit or is preemptible.
 func (l *busyLab) add(change func(*fsm.Spec)) uint64 {
-	s, takes := gpus(1), time.Duration(l.draw(1, 8))*tick
+	s := gpus(1)
+	takes := time.Duration(l.draw(1, 8)) * tick
 	switch l.draw(0, 4) {
 	case 1:
 		s.Device.Memory = uint64(l.draw(4, 14)) * gib
@@ -94,7 +95,8 @@ func TestRulesHoldOverTime(t *testing.T) {
 		for step := 0; l.state.View().Counts()[fsm.Completed] < count; step++ {
 			if step < count {
 				l.add(func(s *fsm.Spec) {
-					s.Priority, s.TimeLimit = fsm.Priority(l.draw(-1, 2)), s.TimeLimit*fsm.Duration(l.draw(0, 3))
+					s.Priority = fsm.Priority(l.draw(-1, 2))
+					s.TimeLimit = s.TimeLimit * fsm.Duration(l.draw(0, 3))
 					s.Device.Nodes = min(s.Device.Nodes, int(quota)/s.Device.Count)
 				})
 			}
@@ -105,7 +107,8 @@ func TestRulesHoldOverTime(t *testing.T) {
 			if step > 1000 {
 				t.Fatalf("not all have run: %v", l.state.View().Counts())
 			}
-			memory, used := map[string]uint64{}, map[string]int64{}
+			memory := map[string]uint64{}
+			used := map[string]int64{}
 			for p := range l.state.View().OpenParts() {
 				for _, uuid := range p.GPUs {
 					memory[uuid] += p.Attempt.Share
@@ -148,7 +151,8 @@ func TestPromisesAreKept(t *testing.T) { checkPromises(t, drawLab, func(*busyLab
 func checkPromises(t *testing.T, draw func(*rapid.T) *busyLab, change func(*busyLab, *fsm.Spec)) {
 	made := 0
 	rapid.Check(t, func(t *rapid.T) {
-		l, promised := draw(t), map[uint64]time.Time{}
+		l := draw(t)
+		promised := map[uint64]time.Time{}
 		for range 40 {
 			l.add(func(s *fsm.Spec) { change(l, s) })
 			l.pass(tick)
@@ -228,7 +232,8 @@ func TestTimelineAndKeptGPUs(t *testing.T) {
 func TestTimelineShowsARunAgainAfterMaintenance(t *testing.T) {
 	w := newWorld(t)
 	w.join(gpuNode("gpu1", 1, "RTX", 24*gib))
-	s, over := gpus(1), epoch.Add(2*time.Hour)
+	s := gpus(1)
+	over := epoch.Add(2 * time.Hour)
 	s.Preemptible = true
 	w.submit(s, 1)
 	w.do(&fsm.Reserve{Nodes: []string{"gpu1"}, From: epoch.Add(time.Hour), To: over})
@@ -243,8 +248,10 @@ func TestAPromiseOutlastsAnUrgentRun(t *testing.T) {
 	w := newWorld(t)
 	w.join(gpuNode("gpu1", 2, "RTX", 24*gib))
 	w.join(gpuNode("gpu2", 2, "RTX", 24*gib))
-	low, urgent := gpus(1), limited(1, time.Minute)
-	low.Priority, urgent.Priority = fsm.Low, fsm.Urgent
+	low := gpus(1)
+	urgent := limited(1, time.Minute)
+	low.Priority = fsm.Low
+	urgent.Priority = fsm.Urgent
 	for _, s := range []fsm.Spec{limited(1, time.Hour), limited(2, 5*time.Hour), limited(2, time.Hour), low, urgent} {
 		w.submit(s, 1)
 		w.settle()
@@ -279,7 +286,12 @@ func TestNoPlanWhereNothingChanged(t *testing.T) {
 		unchanged bool
 	}{
 		{"some seconds", func(w *world) { w.now = w.now.Add(5 * time.Second) }, true},
-		{"the load of a held card", func(w *world) { w.card("gpu1-0", func(h *sched.GPUHealth) { h.Utilization, h.MemoryUsed = 90, 9*gib }) }, true},
+		{"the load of a held card", func(w *world) {
+			w.card("gpu1-0", func(h *sched.GPUHealth) {
+				h.Utilization = 90
+				h.MemoryUsed = 9 * gib
+			})
+		}, true},
 		{"the memory of a free card", func(w *world) { w.card("gpu1-1", func(h *sched.GPUHealth) { h.MemoryUsed = 9 * gib }) }, false},
 		{"a fault", func(w *world) { w.card("gpu1-0", func(h *sched.GPUHealth) { h.State = sched.StateBad }) }, false},
 		{"silence", func(w *world) { delete(w.health, "gpu1") }, false},
@@ -318,7 +330,8 @@ func BenchmarkLargeCluster(b *testing.B) {
 			}
 			submit := func(count int, sizes ...int) {
 				for i := range count / c.sweep {
-					w.by, w.now = fmt.Sprint("user", i%15), w.now.Add(time.Second)
+					w.by = fmt.Sprint("user", i%15)
+					w.now = w.now.Add(time.Second)
 					w.submit(limited(sizes[i%len(sizes)], time.Duration(4+i%23)*time.Hour), c.sweep)
 				}
 			}

@@ -79,7 +79,9 @@ func (sl *slicer) begin(queue []*fsm.Queued) {
 	if s.pauses.slice == 0 {
 		return
 	}
-	sl.recipients, sl.overtaking, sl.awaited = map[uint64]*recipient{}, map[string]int64{}, map[uint64][]uint64{}
+	sl.recipients = map[uint64]*recipient{}
+	sl.overtaking = map[string]int64{}
+	sl.awaited = map[uint64][]uint64{}
 	recipientOf := func(id uint64) *recipient {
 		if sl.recipients[id] == nil {
 			sl.recipients[id] = &recipient{level: fsm.Low}
@@ -100,13 +102,17 @@ func (sl *slicer) begin(queue []*fsm.Queued) {
 			continue
 		}
 		if h := sl.recipients[q.Paused.For]; (h != nil && len(h.runs) > 0) || s.now.Sub(q.Paused.Since) < settleTime {
-			h, left := recipientOf(q.Paused.For), s.vacancyOf(q)
-			h.vacancies, h.level = append(h.vacancies, left), max(h.level, q.Priority)
+			h := recipientOf(q.Paused.For)
+			left := s.vacancyOf(q)
+			h.vacancies = append(h.vacancies, left)
+			h.level = max(h.level, q.Priority)
 		}
 	}
 	for i := 0; i < len(queue) && len(sl.waiting) < len(sl.recipients); i++ {
 		if h := sl.recipients[queue[i].ID]; h != nil {
-			h.Queued, h.level, sl.waiting = queue[i], max(h.level, queue[i].Priority), append(sl.waiting, h)
+			h.Queued = queue[i]
+			h.level = max(h.level, queue[i].Priority)
+			sl.waiting = append(sl.waiting, h)
 		}
 	}
 	maps.DeleteFunc(sl.recipients, func(_ uint64, h *recipient) bool { return h.Queued == nil })
@@ -197,7 +203,8 @@ func (sl *slicer) gather() {
 	if sl.gathered || s.pauses.slice == 0 {
 		return
 	}
-	sl.gathered, sl.lowest = true, fsm.Urgent+1
+	sl.gathered = true
+	sl.lowest = fsm.Urgent + 1
 	if slices.ContainsFunc(s.machines, func(m *machine) bool { return m.full }) {
 		for p := range s.view.OpenParts() {
 			if m := s.byID[p.Node]; m != nil && m.full && s.view.ResumableIn(s.view.Experiment(p.Experiment), p.Batch).OK() {
@@ -214,7 +221,8 @@ func (sl *slicer) gather() {
 func (sl *slicer) addVictim(r *run) {
 	s := sl.s
 	if !r.examined {
-		r.examined, r.victim = true, s.pauses.newVictim(r)
+		r.examined = true
+		r.victim = s.pauses.newVictim(r)
 		if r.victim != nil && r.request.waiter != 0 {
 			r.request.takesEffect = s.pauses.takesEffect(r.victim)
 		}
@@ -223,10 +231,13 @@ func (sl *slicer) addVictim(r *run) {
 	if v == nil || r.stopping {
 		return
 	}
-	v.rank, v.chosen = s.pauses.ranker.Rank(s.timer.contender(r, v.e, s.at), s.now), false
+	v.rank = s.pauses.ranker.Rank(s.timer.contender(r, v.e, s.at), s.now)
+	v.chosen = false
 	sl.victims = append(sl.victims, v)
 	if v.ready <= s.at {
-		sl.worst, sl.lowest, sl.anyBorrowed = max(sl.worst, v.rank), min(sl.lowest, v.e.Standing()), sl.anyBorrowed || r.borrowed
+		sl.worst = max(sl.worst, v.rank)
+		sl.lowest = min(sl.lowest, v.e.Standing())
+		sl.anyBorrowed = sl.anyBorrowed || r.borrowed
 	}
 }
 
@@ -294,7 +305,9 @@ func (sl *slicer) pauseFor(q *fsm.Queued, n *need, over []*allowance) progress {
 	if n.gpus == 0 || !sl.mayPause(q) {
 		return noPause
 	}
-	s, rs, h := sl.s, sl.reserver, sl.recipients[q.ID]
+	s := sl.s
+	rs := sl.reserver
+	h := sl.recipients[q.ID]
 	b := sl.requesterOf(q, q == rs.promised || (!rs.keeping && rs.starves(n)))
 	if h != nil {
 		h.requester = &b
@@ -329,7 +342,8 @@ func (sl *slicer) pauseFor(q *fsm.Queued, n *need, over []*allowance) progress {
 	var victims []*victim
 	for _, r := range runsOn(slots) {
 		if v := r.victim; v != nil && !r.stopping && !sl.reclaims(r, b) && !v.chosen {
-			v.chosen, victims = true, append(victims, v)
+			v.chosen = true
+			victims = append(victims, v)
 		}
 		if ((r.victim != nil && r.victim.chosen) || r.request.waiter == q.ID) && !slices.Contains(sl.awaited[q.ID], r.experiment) {
 			sl.awaited[q.ID] = append(sl.awaited[q.ID], r.experiment)
@@ -439,7 +453,8 @@ func (sl *slicer) finish(anyWaits bool) {
 // keeps reports whether the request for a run stands after the pass. An overdue one does while its
 // experiment waits: the run may yet pause first, and the request records that it is slow to.
 func (sl *slicer) keeps(r *run) bool {
-	v, h := r.victim, sl.recipients[r.request.waiter]
+	v := r.victim
+	h := sl.recipients[r.request.waiter]
 	switch {
 	case v == nil:
 		return false

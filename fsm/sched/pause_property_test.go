@@ -20,7 +20,8 @@ type slicedLab struct {
 
 func (l *slicedLab) addRun(quota int) {
 	id := l.add(func(s *fsm.Spec) {
-		s.TimeLimit, s.Priority = 0, []fsm.Priority{fsm.Normal, fsm.Normal, fsm.Normal, fsm.Low, fsm.High, fsm.Urgent}[l.draw(0, 5)]
+		s.TimeLimit = 0
+		s.Priority = []fsm.Priority{fsm.Normal, fsm.Normal, fsm.Normal, fsm.Low, fsm.High, fsm.Urgent}[l.draw(0, 5)]
 		s.Device.Nodes = min(s.Device.Nodes, quota/s.Device.Count)
 		s.Resumable = new(l.draw(0, 3) > 0)
 	})
@@ -39,7 +40,8 @@ func (l *slicedLab) step() {
 		}
 	}
 	for _, a := range slices.Collect(l.state.View().Open("")) {
-		id, ran := a.Experiment, a.Age(l.now)
+		id := a.Experiment
+		ran := a.Age(l.now)
 		if id%2 == 0 && a.DiskBytes == 0 {
 			l.wrote(id, 20*gib)
 		}
@@ -77,7 +79,8 @@ func TestTimeSlicingOverTime(t *testing.T) {
 			if step == count {
 				sched.Predict(l.input()) // must end although runs of unknown length take turns
 			}
-			v, used := l.state.View(), map[string]int{}
+			v := l.state.View()
+			used := map[string]int{}
 			for p := range v.OpenParts() {
 				a := p.Attempt
 				if !a.Borrowed || a.Backfill == fsm.BackfillPausable {

@@ -33,7 +33,8 @@ func incompatible(t *fsm.Tree, m *fsm.Node, gpu bool) message.Message {
 	if took(t, m.ID) {
 		return message.Message{}
 	}
-	needs, has := t.Platform, m.Platform
+	needs := t.Platform
+	has := m.Platform
 	if needs.Arch != "" && has.Arch != "" && needs.Arch != has.Arch {
 		return message.New("plan.node_other_arch", "has", has.Arch, "needs", needs.Arch)
 	}

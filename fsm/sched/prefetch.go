@@ -165,7 +165,8 @@ func (f *prefetcher) place(q *fsm.Queued) {
 	for _, a := range chosen {
 		ready, free = max(ready, a.ready), max(free, a.free)
 	}
-	start, length := max(ready, free), unknownWait
+	start := max(ready, free)
+	length := unknownWait
 	if q.Forecast.Basis != forecast.BasisNone {
 		length = min(length, q.Forecast.Expected)
 	}
@@ -231,12 +232,16 @@ func (f *prefetcher) choose(n *need, candidates []candidate) []placement {
 // placementOn returns when a candidate would have its missing trees, and whether it has room for
 // them.
 func (f *prefetcher) placementOn(c *candidate) (placement, bool) {
-	a, space, added := placement{candidate: c, ready: f.at}, int64(0), 0
+	a := placement{candidate: c, ready: f.at}
+	space := int64(0)
+	added := 0
 	for _, in := range c.missing {
 		d := f.expected(in.locatedTree, c.machine)
 		if d == nil {
 			d = f.copies.estimate(in.locatedTree, c.machine, f.copies.copiesTo(c.machine)+added)
-			a.copying, space, added = max(a.copying, d.arrives-f.at), space+d.space, added+1
+			a.copying = max(a.copying, d.arrives-f.at)
+			space = space + d.space
+			added = added + 1
 			f.steps += 10
 		}
 		a.ready = max(a.ready, d.arrives)
@@ -270,14 +275,19 @@ func (f *prefetcher) book(a placement, count int, ready, start, end time.Duratio
 	for _, b := range a.slots[:count] {
 		switch {
 		case start < b.idleTo: // it passes the run that waits for a copy
-			next, b.idleFrom, b.free = true, end, max(b.free, end)
+			next = true
+			b.idleFrom = end
+			b.free = max(b.free, end)
 			continue
 		case !b.booked && ready == start:
-			b.idleFrom, b.idleTo = max(free, a.reserved), start
+			b.idleFrom = max(free, a.reserved)
+			b.idleTo = start
 		default:
 			b.idleFrom, b.idleTo = 0, 0
 		}
-		next, b.booked, b.free = next || !b.booked, true, end
+		next = next || !b.booked
+		b.booked = true
+		b.free = end
 	}
 	return next
 }

@@ -24,7 +24,8 @@ type waiter struct {
 // If the promise has no latest start, honor instead reports whether the experiment fits anywhere
 // now. It then goes first, because its own machine may stay busy for days.
 func (p *pass) honor(q *fsm.Queued) (goesFirst bool) {
-	rs, b := &p.reserver, p.demand.batchOf(q.Submission)
+	rs := &p.reserver
+	b := p.demand.batchOf(q.Submission)
 	n := p.demand.needOf(b, q)
 	if p.hindrance(q, b) != noSlot || b.overLimit(n, q.ID) != nil {
 		return false
@@ -49,10 +50,12 @@ func (p *pass) honor(q *fsm.Queued) (goesFirst bool) {
 			return true
 		}
 		if other := rs.soonestOfAll(q, n); rs.improves(other, slots) {
-			slots, by = other, rs.promiseSlots(q.ID, other, false)
+			slots = other
+			by = rs.promiseSlots(q.ID, other, false)
 		}
 	}
-	rs.promised, rs.promisedSlots = q, slots
+	rs.promised = q
+	rs.promisedSlots = slots
 	rs.keep(q, slots, by)
 	p.reserve(b, n, q.ID)
 	return false
@@ -108,7 +111,8 @@ func (rs *reserver) noteWaiter(q *fsm.Queued, n *need) {
 		return
 	}
 	since := q.QueuedAt.Unix()
-	oldest, oldestLarge := rs.oldest.yieldsTo(since, q.ID), n.gpus > 0 && rs.waitedLonger(q, since)
+	oldest := rs.oldest.yieldsTo(since, q.ID)
+	oldestLarge := n.gpus > 0 && rs.waitedLonger(q, since)
 	if (!oldest && !oldestLarge) || !rs.s.possible(n) {
 		return
 	}
@@ -135,7 +139,8 @@ func (rs *reserver) makePromise() {
 		n.entries = n.entries[:rs.reservations] // a promise overrides other claims of its priority
 		return rs.soonestOfAll(w.Queued, &n)
 	}
-	w, overdue := rs.first, rs.s.now.Sub(rs.oldest.QueuedAt) >= overdueAfter && rs.s.now.Sub(rs.s.overdueAt) >= overdueAfter
+	w := rs.first
+	overdue := rs.s.now.Sub(rs.oldest.QueuedAt) >= overdueAfter && rs.s.now.Sub(rs.s.overdueAt) >= overdueAfter
 	switch {
 	case overdue:
 		w = rs.oldest
@@ -151,7 +156,8 @@ func (rs *reserver) makePromise() {
 
 // promiseSlots promises slots to an experiment, and returns the time by which they must be free.
 func (rs *reserver) promiseSlots(experiment uint64, slots []slot, overdue bool) time.Duration {
-	promise, by := &fsm.Promise{Experiment: experiment, Overdue: overdue}, rs.s.at
+	promise := &fsm.Promise{Experiment: experiment, Overdue: overdue}
+	by := rs.s.at
 	for _, s := range slots {
 		promise.Nodes = append(promise.Nodes, s.ID)
 		by = max(by, s.free)
@@ -159,7 +165,8 @@ func (rs *reserver) promiseSlots(experiment uint64, slots []slot, overdue bool) 
 			by = max(by, s.limit)
 		}
 	}
-	promise.Nodes, promise.By = slices.Compact(promise.Nodes), rs.s.began.Add(by)
+	promise.Nodes = slices.Compact(promise.Nodes)
+	promise.By = rs.s.began.Add(by)
 	if old := rs.s.promise; old == nil || old.Experiment != experiment || !slices.Equal(old.Nodes, promise.Nodes) {
 		rs.plan.Promise = promise
 	}

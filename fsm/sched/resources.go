@@ -82,7 +82,8 @@ func (n *need) takeResources(m *machine, r *run) entry {
 		for i := range m.resourceClaims {
 			c := &m.resourceClaims[i]
 			if e := n.entry(c.claim); e > unrestricted && e != barred {
-				worst, c.awaited = max(worst, e), append(c.awaited, r)
+				worst = max(worst, e)
+				c.awaited = append(c.awaited, r)
 			}
 		}
 	}

@@ -23,7 +23,8 @@ func drawReservingLab(t *rapid.T) *busyLab {
 }
 
 func (l *busyLab) reserveSome(s *fsm.Spec) {
-	s.CPUs, s.Memory = max(0, l.draw(-4, 8)), uint64(max(0, l.draw(-4, 8)))*gib
+	s.CPUs = max(0, l.draw(-4, 8))
+	s.Memory = uint64(max(0, l.draw(-4, 8))) * gib
 	if l.draw(0, 4) == 4 {
 		s.Device = fsm.Device{Kind: fsm.DeviceCPU, Nodes: s.Device.Nodes}
 	}
@@ -49,7 +50,8 @@ func TestReservationsHoldOverTime(t *testing.T) {
 			if step > 1000 {
 				t.Fatalf("not all have run: %v", l.state.View().Counts())
 			}
-			cores, memory := map[string]int{}, map[string]uint64{}
+			cores := map[string]int{}
+			memory := map[string]uint64{}
 			for p := range l.state.View().OpenParts() {
 				cores[p.Node] += p.Batch.Spec.CPUs
 				memory[p.Node] += p.Batch.Spec.Memory
@@ -68,11 +70,15 @@ func TestReservationsHoldOverTime(t *testing.T) {
 
 // Two urgent experiments need the memory of the same run. It is preempted once, and both say so.
 func TestUrgentExperimentsShareAVictim(t *testing.T) {
-	w, n := newWorld(t), gpuNode("gpu1", 3, "RTX", 24*gib)
+	w := newWorld(t)
+	n := gpuNode("gpu1", 3, "RTX", 24*gib)
 	n.Capacity.Memory = 8 * gib
 	w.join(n)
 	low, urgent := gpus(1), gpus(1)
-	low.Priority, low.Memory, urgent.Priority, urgent.Memory = fsm.Low, 8*gib, fsm.Urgent, 4*gib
+	low.Priority = fsm.Low
+	low.Memory = 8 * gib
+	urgent.Priority = fsm.Urgent
+	urgent.Memory = 4 * gib
 	w.submit(low, 1)
 	w.settle()
 	ids := w.submit(urgent, 2)
@@ -97,7 +103,8 @@ func TestALargeReservationDoesNotStarve(t *testing.T) {
 		single := func(s *fsm.Spec) {
 			s.Device.Count, s.Device.Nodes = 1, 1
 			l.reserveSome(s)
-			s.CPUs, s.Memory = 0, gib
+			s.CPUs = 0
+			s.Memory = gib
 		}
 		var large uint64
 		for large == 0 || l.state.View().Experiment(large).Status == fsm.Pending {
@@ -108,7 +115,8 @@ func TestALargeReservationDoesNotStarve(t *testing.T) {
 			if large == 0 {
 				large = l.add(func(s *fsm.Spec) {
 					single(s)
-					s.Memory, s.TimeLimit = 8*gib, fsm.Duration(100*time.Hour)
+					s.Memory = 8 * gib
+					s.TimeLimit = fsm.Duration(100 * time.Hour)
 				})
 			}
 			if l.now.Sub(epoch) > 30*time.Hour {

@@ -74,18 +74,25 @@ func (rt *runTimer) timed(r *run) *run {
 
 // setEnd fills in a run's times from a forecast that was computed at time made.
 func (rt *runTimer) setEnd(r *run, made time.Duration, f forecast.Forecast) {
-	r.timed, r.basis, r.limit = true, f.Basis, never
-	r.end, r.finishes = made+f.Expected, min(never, made+rt.future.takes(r, f))
-	r.leaves, r.forecast, r.forecastAt = r.finishes, f, made
+	r.timed = true
+	r.basis = f.Basis
+	r.limit = never
+	r.end = made + f.Expected
+	r.finishes = min(never, made+rt.future.takes(r, f))
+	r.leaves = r.finishes
+	r.forecast = f
+	r.forecastAt = made
 	if r.batch.Spec.TimeLimit > 0 {
 		r.limit = min(never, r.start+min(never, rt.limitOf(r)))
 	}
 	switch {
 	case f.Informative():
 	case r.limit < never:
-		r.end, r.basis = max(made, r.limit), forecast.BasisLimit
+		r.end = max(made, r.limit)
+		r.basis = forecast.BasisLimit
 	default: // run times are heavy-tailed, so an older run has more left
-		r.end, r.basis = made+max(time.Hour, made-r.start), forecast.BasisNone
+		r.end = made + max(time.Hour, made-r.start)
+		r.basis = forecast.BasisNone
 	}
 	if r.stopping {
 		rt.stop(r)
@@ -107,7 +114,10 @@ func (rt *runTimer) limitOf(r *run) time.Duration {
 func (rt *runTimer) stop(r *run) {
 	rt.timed(r).stopping = true
 	f := forecast.Forecast{Expected: StopTime / 3, High: StopTime, Basis: forecast.BasisLimit}
-	r.end, r.limit, r.leaves, r.basis = rt.clock.at, rt.clock.at, min(r.leaves, rt.clock.at+rt.future.of(f)), f.Basis
+	r.end = rt.clock.at
+	r.limit = rt.clock.at
+	r.leaves = min(r.leaves, rt.clock.at+rt.future.of(f))
+	r.basis = f.Basis
 }
 
 func experimentsOf(runs []*run) (ids []uint64) {
@@ -138,6 +148,8 @@ func (rt *runTimer) contender(r *run, e *fsm.Experiment, at time.Duration) fsm.C
 	}
 	passed := at - r.forecastAt
 	f := &c.Forecast
-	f.Low, f.Expected, f.High = max(0, f.Low-passed), max(0, f.Expected-passed), max(0, f.High-passed)
+	f.Low = max(0, f.Low-passed)
+	f.Expected = max(0, f.Expected-passed)
+	f.High = max(0, f.High-passed)
 	return c
 }

@@ -131,7 +131,8 @@ func (sim *simulation) requeue(by time.Duration) {
 			sim.requeuePaused(r, e, by)
 			continue
 		}
-		e.Class, e.QueuedAt = fsm.ClassPreempted, s.began.Add(by)
+		e.Class = fsm.ClassPreempted
+		e.QueuedAt = s.began.Add(by)
 		at := len(sim.queue)
 		for at > 0 && sim.queue[at-1].Priority < e.Priority {
 			at--
@@ -143,21 +144,27 @@ func (sim *simulation) requeue(by time.Duration) {
 // advance removes the runs that have ended by the given time, and the claims of the last pass.
 func (sim *simulation) advance(to time.Duration) {
 	s := sim.s
-	s.at, s.now = to, s.began.Add(to)
+	s.at = to
+	s.now = s.began.Add(to)
 	over := func(r *run) bool { return r.leaves <= to }
 	for _, r := range s.runs {
-		r.awaited, r.end = false, max(r.end, to)
+		r.awaited = false
+		r.end = max(r.end, to)
 		if over(r) && !r.stopping {
 			s.ended[r.experiment] = true
 		}
 	}
 	s.runs = slices.DeleteFunc(s.runs, over)
 	for _, m := range s.machines {
-		m.onCPU, m.slotClaims, m.reservations = slices.DeleteFunc(m.onCPU, over), nil, nil
-		m.reserving, m.resourceClaims = slices.DeleteFunc(m.reserving, over), nil
+		m.onCPU = slices.DeleteFunc(m.onCPU, over)
+		m.slotClaims = nil
+		m.reservations = nil
+		m.reserving = slices.DeleteFunc(m.reserving, over)
+		m.resourceClaims = nil
 		for _, c := range m.cards {
 			held := len(c.runs) > 0
-			c.runs, c.claims = slices.DeleteFunc(c.runs, over), nil
+			c.runs = slices.DeleteFunc(c.runs, over)
+			c.claims = nil
 			if held && len(c.runs) == 0 {
 				c.free = c.total - min(c.foreignMemory, c.total)
 				if c.tier != tierForeign {
@@ -180,7 +187,8 @@ func (sim *simulation) commitPauses(next time.Duration) time.Duration {
 	}
 	for _, r := range s.runs {
 		if asked(r) && r.request.takesEffect <= next {
-			r.stopping, r.leaves = true, next
+			r.stopping = true
+			r.leaves = next
 		}
 	}
 	return next
@@ -191,10 +199,16 @@ func (sim *simulation) requeuePaused(r *run, e fsm.Experiment, at time.Duration)
 	s := sim.s
 	c := s.timer.contender(r, &e, at)
 	now := s.began.Add(at)
-	e.Status, e.Class, e.QueuedAt, e.Served = fsm.Pending, fsm.ClassPaused, now, fsm.Duration(c.Service)
-	e.Paused, e.Pauses, e.AssignedAs = &fsm.Paused{Since: now, For: r.request.waiter}, e.Pauses+1, nil
+	e.Status = fsm.Pending
+	e.Class = fsm.ClassPaused
+	e.QueuedAt = now
+	e.Served = fsm.Duration(c.Service)
+	e.Paused = &fsm.Paused{Since: now, For: r.request.waiter}
+	e.Pauses = e.Pauses + 1
+	e.AssignedAs = nil
 	q := s.view.Queued(&e)
-	q.Forecast, q.Ordinary = c.Forecast, false
+	q.Forecast = c.Forecast
+	q.Ordinary = false
 
 	left := vacancy{since: at}
 	for _, m := range s.machines {

@@ -60,13 +60,19 @@ func TestReasonShowsASmallDifference(t *testing.T) {
 func TestAGPUThatSharesItsMachinesMemory(t *testing.T) {
 	w := newWorld(t)
 	w.join(gpuNode("spark", 1, "NVIDIA GB10", 119*gib))
-	w.card("spark-0", func(h *sched.GPUHealth) { h.Shared, h.MemoryUsed = true, 6*gib })
+	w.card("spark-0", func(h *sched.GPUHealth) {
+		h.Shared = true
+		h.MemoryUsed = 6 * gib
+	})
 	id := w.submit(fsm.Spec{Device: fsm.Device{Kind: fsm.DeviceGPU, Count: 1, Memory: 100 * gib}}, 1)[0]
 	if p := sched.Make(w.input()); len(p.Assignments) != 1 {
 		t.Errorf("100 of 119 GiB: %s", sched.Reason(w.input(), id))
 	}
 	w.do(&fsm.SetScheduling{AvoidOutside: new(false)}) // otherwise declared memory that fits is enough
-	w.card("spark-0", func(h *sched.GPUHealth) { h.Foreign, h.ForeignUser = true, "bob" })
+	w.card("spark-0", func(h *sched.GPUHealth) {
+		h.Foreign = true
+		h.ForeignUser = "bob"
+	})
 	if got := sched.Reason(w.input(), id).String(); len(sched.Make(w.input()).Assignments) != 0 || !strings.Contains(got, "bob") {
 		t.Errorf("beside bob's training: %s", got)
 	}

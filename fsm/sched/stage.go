@@ -47,7 +47,9 @@ func (st *stager) unplaced(q *fsm.Queued) bool {
 // stage asks the machines of some slots for an experiment's files. It returns nil if there is
 // nothing to wait for.
 func (st *stager) stage(q *fsm.Queued, slots []slot) *staging {
-	s, from, since := st.s, st.source(q), st.s.now
+	s := st.s
+	from := st.source(q)
+	since := st.s.now
 	if from == nil {
 		return nil
 	}

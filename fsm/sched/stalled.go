@@ -93,7 +93,8 @@ func (d *demand) substitute(a *fsm.Attempt) bool {
 	}
 	q := d.s.view.Queued(e)
 	n := d.needOf(d.batchOf(q.Submission), q)
-	stalled, others := d.s.stalledBy(a), 0
+	stalled := d.s.stalledBy(a)
+	others := 0
 	for _, m := range d.s.machines {
 		if m != stalled && d.s.judge(n, m).eligible() {
 			others++

@@ -102,13 +102,15 @@ func (t *timeline) spans(es *estimator, end func(*run) Estimate) map[string][]Sp
 			span := Span{Experiment: r.experiment, User: r.batch.User, Running: r.attempt != nil, From: es.now.Add(r.start), End: end(r)}
 			if r.leaves < never {
 				if left := es.runTime(r, forecast.Forecast{}); !left.offline {
-					span.To, span.Basis = es.now.Add(r.leaves), left.Basis
+					span.To = es.now.Add(r.leaves)
+					span.Basis = left.Basis
 				}
 			}
 			if r.stopping && r.leaves < r.finishes {
 				span.Basis = r.basis
 			}
-			span.Paused, span.Pauses = r.queued != nil && r.queued.IsPaused(), r.stopping && r.request.waiter != 0 && r.leaves < r.finishes
+			span.Paused = r.queued != nil && r.queued.IsPaused()
+			span.Pauses = r.stopping && r.request.waiter != 0 && r.leaves < r.finishes
 			lines[c.UUID] = append(lines[c.UUID], span)
 		}
 	}

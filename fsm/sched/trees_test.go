@@ -24,7 +24,8 @@ type scenarioInputs struct {
 func (s scenarioInputs) inputStatus() sched.InputStatus {
 	t := sched.InputStatus{Rate: s.RateMiB * mib, Directories: map[string]bool{}}
 	if s.RoomGiB != nil {
-		t.Room, t.RoomKnown = *s.RoomGiB*gib, true
+		t.Room = *s.RoomGiB * gib
+		t.RoomKnown = true
 	}
 	for tree, x := range s.Transfers {
 		t.Transfers = append(t.Transfers, sched.Transfer{Tree: tree, Done: 50 * gib / 100 * x.Percent, Total: 50 * gib, Rate: x.RateMiB * mib})
@@ -69,7 +70,8 @@ func (st treeStep) change(w *world) bool {
 	case st.Dataset != nil:
 		w.addDataset(*st.Dataset)
 	case st.Update != nil:
-		name, tree := datasetName(st.Update.Name), st.Update.info(fsm.TreeDataset)
+		name := datasetName(st.Update.Name)
+		tree := st.Update.info(fsm.TreeDataset)
 		tree.ID += "@" + strconv.Itoa(w.state.View().Dataset(name).Current().Number+1)
 		w.do(&fsm.UpdateDataset{Dataset: name, Node: st.Update.On, Path: "/data/" + name.Name, Tree: tree})
 	case st.Environment != nil:

@@ -16,7 +16,8 @@ const forecastAge = time.Minute
 // second, and nearly all changes are irrelevant, such as the load of a held GPU or a few MiB on a
 // free one. A copy that completes or fails changes the state, and so always causes a new plan.
 func Unchanged(before Input, plan Plan, now Input) bool {
-	passed, limits := now.Now.Sub(before.Now), now.Limits.orDefault()
+	passed := now.Now.Sub(before.Now)
+	limits := now.Limits.orDefault()
 	isDue := passed >= forecastAge || (plan.Wake > 0 && passed >= plan.Wake)
 	if !plan.Empty() || before.View != now.View || isDue {
 		return false

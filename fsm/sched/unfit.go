@@ -12,7 +12,8 @@ import (
 // GPUs, GPU memory, cores or memory. It returns the zero message if some could.
 func TooLarge(v fsm.View, spec *fsm.Spec) message.Message {
 	n := newNeed(v, keyOf(spec, v.HasGPUs()), spec)
-	n.kit, n.where = false, nil
+	n.kit = false
+	n.where = nil
 	var matches []match
 	fit := 0
 	for node := range v.Nodes() {
@@ -67,18 +68,21 @@ func (n *need) unfitNodes(matches []match) message.Message {
 			return g.state == v.unfit && (v.obstacle == lacksPrerequisite || v.lacking != noShortage)
 		})
 		if i < 0 {
-			i, groups = len(groups), append(groups, group{state: v.unfit})
+			i = len(groups)
+			groups = append(groups, group{state: v.unfit})
 		}
 		groups[i].nodes = append(groups[i].nodes, v.Name)
 	}
-	fit, more := len(matches)-unfit, unfit // fit applies only if no node was requested
+	fit := len(matches) - unfit // fit applies only if no node was requested
+	more := unfit
 	var reasons []message.Message
 	for _, g := range groups[:min(len(groups), maxNamed)] {
 		reason := message.New("plan.node_state", "node", g.nodes[0], "state", g.state)
 		if len(g.nodes) > 1 {
 			reason = message.New("plan.nodes_lack", "first", reason, "others", few(g.nodes[1:]))
 		}
-		reasons, more = append(reasons, reason), more-len(g.nodes)
+		reasons = append(reasons, reason)
+		more = more - len(g.nodes)
 	}
 	if more > 0 {
 		reasons = append(reasons, message.New("plan.more_nodes_unfit", "nodes", more))

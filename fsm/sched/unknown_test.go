@@ -48,7 +48,8 @@ func TestSmokeTestsAdmitNoLongRun(t *testing.T) {
 // earlier run of its project.
 func (l *busyLab) addUnknown(user string, count int, takes time.Duration) uint64 {
 	s := gpus(count)
-	s.Project, l.by = fmt.Sprint("project", len(l.takes)), user
+	s.Project = fmt.Sprint("project", len(l.takes))
+	l.by = user
 	id := l.submit(s, 1)[0]
 	l.takes[id] = takes
 	return id

@@ -65,7 +65,8 @@ func (pm *pauseModel) newVictim(r *run) *victim {
 	if !v.pausable && !v.reclaimable {
 		return nil
 	}
-	v.ready, v.saved = pm.timer.timed(r).start+pm.view.Slice(v.e), r.start
+	v.ready = pm.timer.timed(r).start + pm.view.Slice(v.e)
+	v.saved = r.start
 	if a := r.attempt; a != nil && a.Pause == nil && !a.PauseWithdrawnAt.IsZero() {
 		// Every request signals the program, so requests must not follow each other closely.
 		v.ready = max(v.ready, a.PauseWithdrawnAt.Sub(pm.clock.began)+min(pm.answerTimeout(), settleTime))
@@ -235,7 +236,8 @@ func (sl *slicer) reliableSlots(b requester, n *need, over []*allowance) []slot 
 // search returns the slots that pauses would free for b at the least cost, or nil if there are too
 // few. It counts only on runs that pass yields, and takes free slots only if idle is set.
 func (sl *slicer) search(b requester, n *need, yields func(*run) bool, idle bool) []slot {
-	rs, want := sl.reserver, n.gpus
+	rs := sl.reserver
+	want := n.gpus
 	yielding := func(s slot) bool { return !slices.ContainsFunc(s.runs, func(r *run) bool { return !yields(r) }) }
 	cheaper := func(x, y slot) int { return cmp.Compare(sl.cost(b, want, x), sl.cost(b, want, y)) }
 	useless := func(s slot) bool {
@@ -296,12 +298,16 @@ func (sl *slicer) cost(b requester, want int, slots ...slot) score {
 			if v == nil || r.stopping || r.request.waiter == b.ID || slices.Contains(counted, r) {
 				continue
 			}
-			counted, gpus, best, wait = append(counted, r), gpus+r.gpus, min(best, v.rank), max(wait, sl.waitClass(v))
+			counted = append(counted, r)
+			gpus = gpus + r.gpus
+			best = min(best, v.rank)
+			wait = max(wait, sl.waitClass(v))
 			killed = killed || v.reclaimable
 			wasAsked := r.request.waiter != 0 || (r.attempt != nil && !r.attempt.PauseWithdrawnAt.IsZero())
 			ignored = ignored || (v.every == 0 && wasAsked)
 			if !sl.mustReturn(v, b) {
-				entitled, priority = true, max(priority, v.e.Standing())
+				entitled = true
+				priority = max(priority, v.e.Standing())
 			}
 		}
 	}

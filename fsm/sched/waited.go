@@ -17,7 +17,8 @@ func (ex *explainer) waited(e *fsm.Experiment) []message.Message {
 	if a == nil || a.StartedAt.IsZero() || (e.Origin != "" && a.Number == 1) {
 		return nil
 	}
-	from, to := a.StartedAt.Add(-time.Duration(a.Waited)*time.Millisecond), a.AssignedAt
+	from := a.StartedAt.Add(-time.Duration(a.Waited) * time.Millisecond)
+	to := a.AssignedAt
 	var lines []message.Message
 	if before := from.Sub(e.CreatedAt); a.Number == 1 && before >= time.Second {
 		lines = append(lines, message.New("plan.waited_not_ready", "duration", rounded(before)))
@@ -70,7 +71,8 @@ type change struct {
 func (ex *explainer) newWaitHistory(e *fsm.Experiment, a *fsm.Attempt) *waitHistory {
 	b := ex.demand.batchOf(ex.s.view.Batch(e.Batch))
 	k := keyOf(b.spec, ex.s.hasGPU)
-	k.gpus, k.leastMemory = len(a.GPUs), e.LeastMemory
+	k.gpus = len(a.GPUs)
+	k.leastMemory = e.LeastMemory
 	h := &waitHistory{
 		survey: ex.s, experiment: e, batch: b, need: newNeed(ex.s.view, k, b.spec),
 		suitable: map[string]*machine{}, holders: map[string]int{}, free: map[*machine]int{}, reserved: map[*machine]int{}, uncopied: map[*machine]int{}, gpus: map[fsm.Subject]int64{},
@@ -81,7 +83,8 @@ func (ex *explainer) newWaitHistory(e *fsm.Experiment, a *fsm.Attempt) *waitHist
 			continue
 		}
 		if k.gpus == 0 {
-			h.suitable[m.ID], h.free[m] = m, m.CPUSlots
+			h.suitable[m.ID] = m
+			h.free[m] = m.CPUSlots
 			continue
 		}
 		for _, c := range h.need.askedOf(m) {
@@ -159,7 +162,8 @@ func (h *waitHistory) hold(e *fsm.Experiment, a *fsm.Attempt, by int) {
 	for _, p := range a.Parts() {
 		h.gpus[fsm.Subject{User: e.User}] += int64(by * len(p.GPUs))
 		h.gpus[fsm.Subject{Project: e.Project}] += int64(by * len(p.GPUs))
-		m, reserved := h.byID[p.Node], h.view.Batch(e.Batch).Spec.Resources()
+		m := h.byID[p.Node]
+		reserved := h.view.Batch(e.Batch).Spec.Resources()
 		if by > 0 {
 			h.resources[m] = h.resources[m].Plus(reserved)
 		} else {
@@ -181,7 +185,8 @@ func (h *waitHistory) replay(changes []change, from, to time.Time) (lines []mess
 	slices.SortStableFunc(changes, func(a, b change) int { return a.at.Compare(b.at) })
 	var causes []message.Message
 	// Slots are briefly free between any two runs.
-	took, least := map[message.Message]time.Duration{}, max(time.Second/2, to.Sub(from)/20)
+	took := map[message.Message]time.Duration{}
+	least := max(time.Second/2, to.Sub(from)/20)
 	for _, c := range changes {
 		if c.at.After(from) && !c.at.After(to) {
 			cause := h.cause()
@@ -210,7 +215,11 @@ func (h *waitHistory) cause() message.Message {
 			return message.New("plan.was_at_limit", "who", a.Name(), "most", a.Most)
 		}
 	}
-	free, enough, unreserved, supplied, withResources := 0, 0, 0, 0, 0
+	free := 0
+	enough := 0
+	unreserved := 0
+	supplied := 0
+	withResources := 0
 	for _, m := range h.machines {
 		free += max(0, h.free[m])
 		if h.free[m] >= max(1, h.need.gpus) {

@@ -104,7 +104,8 @@ func usesKey(s *fsm.Spec, key string) bool {
 
 // edits returns the edits that pass a key to the program. used is set if it has a placeholder.
 func (b binding) edits(c *cmdline.Command, used bool, got Received) (edits []usertext.Edit) {
-	key, known := cmdline.CanonicalKey(b.key), got.Find(b.key)
+	key := cmdline.CanonicalKey(b.key)
+	known := got.Find(b.key)
 	args := slices.DeleteFunc(slices.Clone(c.Args), func(a cmdline.Argument) bool {
 		name := cmdline.CanonicalKey(a.Name)
 		isAlias := known != nil && c.Calls[a.Call].Program == got.Program && known.HasName(name)

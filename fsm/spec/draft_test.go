@@ -20,7 +20,8 @@ func storedSpec(t *testing.T, r Request) *fsm.Spec {
 }
 
 func TestDraftAsksForTheSameAgain(t *testing.T) {
-	two, none := 2, 0
+	two := 2
+	none := 0
 	options := map[string]Request{
 		"none": {},
 		"many": {
@@ -45,7 +46,9 @@ func TestDraftAsksForTheSameAgain(t *testing.T) {
 	} {
 		for name, r := range options {
 			t.Run(kind+", "+name, func(t *testing.T) {
-				r.Config, r.Command, r.Set = program.Config, program.Command, program.Set
+				r.Config = program.Config
+				r.Command = program.Command
+				r.Set = program.Set
 				if r.Nodes > 1 && strings.Contains(r.Config, "gpu-1") {
 					return // a gang cannot be on one machine
 				}

@@ -60,7 +60,8 @@ func earlierFile(name, from string) (fsm.EarlierFile, error) {
 // ID.N selects one of the run's trainings.
 func ParseSource(source string) (fsm.EarlierFile, error) {
 	var f fsm.EarlierFile
-	run, rest := strings.TrimLeft(source, " "), ""
+	run := strings.TrimLeft(source, " ")
+	rest := ""
 	run, f.BestRun = strings.CutPrefix(run, BestRun)
 	if i := strings.IndexAny(run, ":/"); i >= 0 {
 		run, rest = run[:i], run[i:]
@@ -68,11 +69,14 @@ func ParseSource(source string) (fsm.EarlierFile, error) {
 	}
 	valid := fs.ValidPath(f.Path) && f.Path != "." && !usertext.HasControl(f.Path)
 	if word, _, _ := strings.Cut(strings.TrimSpace(rest), "/"); word == bestCheckpoint || word == lastCheckpoint {
-		f.BestCheckpoint, f.LastCheckpoint = word == bestCheckpoint, word == lastCheckpoint
-		valid, f.Path = strings.TrimRight(rest, "/ ") == word, ""
+		f.BestCheckpoint = word == bestCheckpoint
+		f.LastCheckpoint = word == lastCheckpoint
+		valid = strings.TrimRight(rest, "/ ") == word
+		f.Path = ""
 		id, number, _ := strings.Cut(run, ".")
 		if n, err := strconv.Atoi(number); err == nil && n > 0 {
-			run, f.Training = id, n
+			run = id
+			f.Training = n
 		}
 	}
 	var err error

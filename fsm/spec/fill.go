@@ -77,7 +77,8 @@ func (m *maker) filled(asIs *Result) (*Result, error) {
 	}
 	f.logger()
 	whole := maker{request: m.request, kit: m.kit, root: f.root}
-	whole.spec.Config, whole.warnings = f.text, slices.Clone(m.tidying)
+	whole.spec.Config = f.text
+	whole.warnings = slices.Clone(m.tidying)
 	made, err := whole.make()
 	if err != nil {
 		return nil, err
@@ -87,7 +88,8 @@ func (m *maker) filled(asIs *Result) (*Result, error) {
 	for _, list := range [][]Problem{made.Warnings, made.Unknown} {
 		for i, p := range list {
 			if j := slices.IndexFunc(asIs.Warnings, func(w Problem) bool { return w.Key == p.Key && w.Message == p.Message }); j >= 0 {
-				list[i].Line, list[i].Column = asIs.Warnings[j].Line, asIs.Warnings[j].Column
+				list[i].Line = asIs.Warnings[j].Line
+				list[i].Column = asIs.Warnings[j].Column
 			}
 		}
 	}
@@ -179,7 +181,8 @@ func (f *filler) edit(key, val string) bool {
 	if err != nil {
 		return false
 	}
-	f.text, f.root = text, root
+	f.text = text
+	f.root = root
 	return true
 }
 

@@ -60,7 +60,8 @@ func written(s *fsm.Spec) []*string {
 func Secrets(s *fsm.Spec) []Secret {
 	own := *s
 	var secrets []Secret
-	base, before := 0, ""
+	base := 0
+	before := ""
 	for i, text := range written(&own) {
 		found := credential.Find(*text)
 		switch {
@@ -75,7 +76,8 @@ func Secrets(s *fsm.Spec) []Secret {
 		for _, f := range found {
 			secrets = append(secrets, Secret{Key: f.Name, Text: (*text)[f.From:f.To], at: base + f.From})
 		}
-		base, before = base+len(*text), *text
+		base = base + len(*text)
+		before = *text
 	}
 	return secrets
 }
@@ -124,7 +126,8 @@ func inConfig(text string) []credential.Found {
 			}
 			f := credential.Found{Name: name, From: src.SkipProperties(src.Start(n)), To: src.End(n)}
 			if n.Style&(yaml.DoubleQuotedStyle|yaml.SingleQuotedStyle) != 0 {
-				f.From, f.To = f.From+1, f.To-1
+				f.From = f.From + 1
+				f.To = f.To - 1
 			}
 			if f.From < f.To {
 				found = append(found, f)
@@ -140,7 +143,8 @@ func inConfig(text string) []credential.Found {
 // stored.
 func Hidden(s *fsm.Spec, submission uint64) *fsm.Spec {
 	h := *s
-	h.Axes, h.Search = HiddenAxes(s.Axes), HiddenSearch(s.Search)
+	h.Axes = HiddenAxes(s.Axes)
+	h.Search = HiddenSearch(s.Search)
 	secrets := Secrets(s)
 	if len(secrets) == 0 {
 		return &h
@@ -169,7 +173,8 @@ func Hidden(s *fsm.Spec, submission uint64) *fsm.Spec {
 	base := 0
 	for _, text := range written(&h) {
 		var b strings.Builder
-		done, whole := 0, *text
+		done := 0
+		whole := *text
 		for _, x := range secrets {
 			if from := x.at - base; from >= done && from+len(x.Text) <= len(whole) && whole[from:from+len(x.Text)] == x.Text {
 				b.WriteString(others.Replace(whole[done:from]) + first[x.Text])
@@ -227,7 +232,8 @@ func (e *ForeignError) Error() string {
 // spec, or nil if there is none, and whether the caller may use its secrets. The error is an *Error
 // or a *ForeignError.
 func FillIn(r *Request, stored func(submission uint64) (s *fsm.Spec, may bool)) error {
-	known, foreign := map[string]string{}, &ForeignError{}
+	known := map[string]string{}
+	foreign := &ForeignError{}
 	for _, text := range requestTexts(r) {
 		for _, m := range hiddenPlaceholder().FindAllStringSubmatch(*text, -1) {
 			if _, done := known[m[0]]; done {
@@ -250,7 +256,10 @@ func FillIn(r *Request, stored func(submission uint64) (s *fsm.Spec, may bool)) 
 	if len(known) == 0 {
 		return nil
 	}
-	r.Command, r.Set, r.Search, r.Notify = slices.Clone(r.Command), slices.Clone(r.Set), slices.Clone(r.Search), slices.Clone(r.Notify)
+	r.Command = slices.Clone(r.Command)
+	r.Set = slices.Clone(r.Set)
+	r.Search = slices.Clone(r.Search)
+	r.Notify = slices.Clone(r.Notify)
 	for _, text := range requestTexts(r) {
 		*text = hiddenPlaceholder().ReplaceAllStringFunc(*text, func(place string) string { return known[place] })
 	}

@@ -56,7 +56,8 @@ func (m *maker) remake(s *fsm.Spec) (_ *Result, err error) {
 		request.Command = s.Command
 	}
 	whole := maker{request: &request}
-	whole.spec.Config, whole.warnings = s.Config, slices.Clone(m.tidying)
+	whole.spec.Config = s.Config
+	whole.warnings = slices.Clone(m.tidying)
 	whole.root, err = load(s.Config)
 	if err != nil {
 		return nil, err
@@ -76,14 +77,17 @@ func withHydraSweep(s *fsm.Spec) (_ *fsm.Spec, changes []string, err error) {
 	case root != nil && readBlock(root, &report{}).whole:
 		return nil, nil, refuse(Problem{Key: "hydra_sweep", Message: message.New("hydra.sweep_off")})
 	}
-	out, replacements := *s, map[int]string{}
+	out := *s
+	replacements := map[int]string{}
 	for _, a := range m.Axes {
-		key, list := freeKey(out.Config, a.Key), hydraList(a.Values)
+		key := freeKey(out.Config, a.Key)
+		list := hydraList(a.Values)
 		out.Config, err = withSets(out.Config, []string{key + "=" + list}, false)
 		if err != nil {
 			return nil, nil, err
 		}
-		replacements[a.Word], changes = a.Key+"={"+key+"}", append(changes, key+": "+list)
+		replacements[a.Word] = a.Key + "={" + key + "}"
+		changes = append(changes, key+": "+list)
 	}
 	if s.Shell != "" {
 		out.Shell = m.Script(s.Shell, replacements)

@@ -84,7 +84,9 @@ func TestRerunKeepsResolvedDatasets(t *testing.T) {
 	}
 	old := made.Spec
 	for i := range old.Inputs {
-		old.Inputs[i].Tree, old.Inputs[i].Version, old.Inputs[i].Dataset.Owner = "tree", 4, "ana"
+		old.Inputs[i].Tree = "tree"
+		old.Inputs[i].Version = 4
+		old.Inputs[i].Dataset.Owner = "ana"
 	}
 	for _, c := range []struct {
 		r    Request

@@ -73,11 +73,23 @@ func Like(old *fsm.Spec, ordinal int, r Request) (*Result, error) {
 	}
 	m := maker{request: &r, spec: again.Spec}
 	s := &m.spec
-	s.Interactive, s.Command, s.Shell, s.Script, s.Stdin, s.Launcher = true, slices.Clone(r.Command), "", "", "", ""
+	s.Interactive = true
+	s.Command = slices.Clone(r.Command)
+	s.Shell = ""
+	s.Script = ""
+	s.Stdin = ""
+	s.Launcher = ""
 	s.Device.Nodes, s.Epochs = 0, 0
 	// How the original was queued, restarted and reported does not suit a terminal.
-	s.Priority, s.TimeLimit, s.Preemptible, s.Retries, s.Resume, s.OnStall = fsm.Normal, 0, false, 0, "", ""
-	s.Notify, s.NotifyOn, s.Resumable = nil, nil, nil
+	s.Priority = fsm.Normal
+	s.TimeLimit = 0
+	s.Preemptible = false
+	s.Retries = 0
+	s.Resume = ""
+	s.OnStall = ""
+	s.Notify = nil
+	s.NotifyOn = nil
+	s.Resumable = nil
 	m.ask()
 	m.complete(nil)
 	return &Result{Spec: m.spec, Warnings: m.finish(), Count: 1}, m.err()

@@ -172,7 +172,8 @@ func componentName(text string) string {
 // has one.
 func (c kitCheck) components(key string, v *yamldoc.Value, found *kitFindings) []Problem {
 	category, _, _ := strings.Cut(key, ".")
-	has, library := c.names(category), kitinfo.LibraryOf(category)
+	has := c.names(category)
+	library := kitinfo.LibraryOf(category)
 	var unknown []Problem
 	usable := false
 	for _, v := range listOf(v) {
@@ -202,7 +203,9 @@ func (c kitCheck) components(key string, v *yamldoc.Value, found *kitFindings) [
 // steps splits a pipeline such as "a | b(x=1)", ignoring separators in brackets or quotes.
 func steps(text string) []string {
 	var list []string
-	depth, from, quote := 0, 0, byte(0)
+	depth := 0
+	from := 0
+	quote := byte(0)
 	for i := range len(text) {
 		switch ch := text[i]; {
 		case quote != 0:
@@ -216,7 +219,8 @@ func steps(text string) []string {
 		case strings.IndexByte(")]}", ch) >= 0:
 			depth--
 		case ch == '|' && depth == 0:
-			list, from = append(list, text[from:i]), i+1
+			list = append(list, text[from:i])
+			from = i + 1
 		}
 	}
 	return append(list, text[from:])

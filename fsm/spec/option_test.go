@@ -66,7 +66,8 @@ func TestOptionsGoAllTheWay(t *testing.T) {
 		t.Fatal(err)
 	}
 	delete(want, "command")
-	want["time_limit"], want["env"] = "1h30m", []any{"SECRET"}
+	want["time_limit"] = "1h30m"
+	want["env"] = []any{"SECRET"}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("what was asked for (-said +stored):\n%s", diff)
 	}
@@ -87,8 +88,12 @@ func TestOptionsGoAllTheWay(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := made.Spec
-	s.Retries, s.Device.Count = 1, 4
-	s.After, s.AfterAny, s.AfterFailure, s.MaxParallel = nil, nil, nil, 0
+	s.Retries = 1
+	s.Device.Count = 4
+	s.After = nil
+	s.AfterAny = nil
+	s.AfterFailure = nil
+	s.MaxParallel = 0
 	if diff := cmp.Diff(s, again.Spec); diff != "" {
 		t.Errorf("run again with other options (-want +got):\n%s", diff)
 	}

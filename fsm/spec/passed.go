@@ -81,7 +81,8 @@ func (p *Passed) Typed() (list []fsm.Param) {
 
 // observed returns the observed parameter that stands for a submitted key, or nil.
 func (p *Passed) observed(key string, got Received) *Parameter {
-	known, name := got.Find(key), cmdline.CanonicalKey(key)
+	known := got.Find(key)
+	name := cmdline.CanonicalKey(key)
 	if known == nil || string(known.Value) == hiddenParameter || isOwnKey(p.spec, key) || key == "command" {
 		return nil
 	}

@@ -81,7 +81,8 @@ func outputReadings(s *fsm.Spec) (paths []string) {
 func OutputsOf(s *fsm.Spec, ordinal int) []string {
 	own := *s
 	if argv, err := Argv(s, ordinal, ""); err == nil && len(argv) > 0 {
-		own.Command, own.Shell = argv, ""
+		own.Command = argv
+		own.Shell = ""
 		if len(s.Axes) > 0 || s.Search != nil { // the config also has the paths of the others
 			own.Config = ""
 		}

@@ -189,14 +189,17 @@ func mentionsConfig(s *fsm.Spec) bool {
 // warnPlaceholders warns about placeholders that look like a misspelled config key, and about swept
 // keys that have no effect.
 func warnPlaceholders(s *fsm.Spec, root *yamldoc.Value, r *report) {
-	known, names, used := map[string]*yamldoc.Value{}, []string(nil), map[string]bool{}
+	known := map[string]*yamldoc.Value{}
+	names := []string(nil)
+	used := map[string]bool{}
 	flatten(root, "", func(key string, v *yamldoc.Value) {
 		known[key] = v
 		names = append(names, key)
 	})
 	for _, key := range searchedKeys(s) {
 		if known[key] == nil {
-			known[key], names = &yamldoc.Value{}, append(names, key)
+			known[key] = &yamldoc.Value{}
+			names = append(names, key)
 		}
 	}
 	warn := func(p Problem) {

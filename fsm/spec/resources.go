@@ -33,7 +33,8 @@ func readHostMemory(b *block, v *yamldoc.Value) error {
 	if !v.IsScalar() {
 		return message.Err("config.not_size", "value", quoted(v))
 	}
-	b.spec.Memory, b.saidMemory = 0, true
+	b.spec.Memory = 0
+	b.saidMemory = true
 	text := strings.TrimSpace(v.Text)
 	n, ok := units.SizeOf(text)
 	switch {
@@ -76,8 +77,10 @@ func readOnStall(v *yamldoc.Value) (string, error) {
 // reserveAsScript makes the reservations of a job script that the submission has not set. It must
 // be called once the number of machines and GPUs is final.
 func (m *maker) reserveAsScript(job *sbatch.Job, config *block) {
-	s, b := &m.spec, &block{spec: m.spec}
-	nodes, gpus := max(1, s.Device.Nodes), s.Device.Count
+	s := &m.spec
+	b := &block{spec: m.spec}
+	nodes := max(1, s.Device.Nodes)
+	gpus := s.Device.Count
 	var r Request
 	cpus := s.CPUs
 	if !config.saidCPUs && m.request.CPUs == nil {
@@ -117,7 +120,8 @@ func waivedReservations(s *fsm.Spec) (sets []string) {
 	if !s.Sbatch {
 		return nil
 	}
-	job, nodes := sbatch.Parse(s.Script), max(1, s.Device.Nodes)
+	job := sbatch.Parse(s.Script)
+	nodes := max(1, s.Device.Nodes)
 	if s.CPUs == 0 && job.CPUsOnNode(nodes, s.Device.Count) > 0 {
 		sets = append(sets, blockKey+".cpus=0")
 	}

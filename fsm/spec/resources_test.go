@@ -47,7 +47,8 @@ func TestScriptsReserveResources(t *testing.T) {
 		{"-c 8 --mem=32G", Request{CPUs: new(0), Memory: "0"}, fsm.Resources{}},
 		{"-c 8 --mem=32G", Request{Set: []string{"cvlab.memory=8G", "cvlab.cpus=0"}}, fsm.Resources{Memory: 8 << 30}},
 	} {
-		c.request.Script, c.request.Sbatch = "#!/bin/sh\n#SBATCH "+c.lines+"\ntrain\n", true
+		c.request.Script = "#!/bin/sh\n#SBATCH " + c.lines + "\ntrain\n"
+		c.request.Sbatch = true
 		s := &mustMake(t, c.request).Spec
 		again, err := Again(s, 0, Request{})
 		if err != nil {

@@ -103,7 +103,8 @@ func Fingerprint(s *fsm.Spec, files map[string]string) string {
 		agent := strings.TrimSpace(root.Get("agent").Val.Text)
 		return digestOf(append(parts, agent, files["cvlabkit/agent/"+agent+".py"]))
 	}
-	paths, all := slices.Sorted(maps.Keys(files)), false
+	paths := slices.Sorted(maps.Keys(files))
+	all := false
 	for _, name := range named {
 		i := slices.IndexFunc(paths, func(p string) bool { return strings.HasSuffix("/"+p, "/"+name) || strings.HasSuffix(name, "/"+p) })
 		switch {

@@ -118,7 +118,8 @@ func (m *maker) problemAt(n sbatch.Note, text message.Message) Problem {
 // completeScript names a script, and takes the options that the submission has not set from its
 // #SBATCH lines. job may be nil.
 func (m *maker) completeScript(job *sbatch.Job, config *block) {
-	s, r := &m.spec, m.request
+	s := &m.spec
+	r := m.request
 	if s.Script != "" && s.Shell != "" {
 		m.add(Problem{Key: blockKey + ".command", Message: message.New("sbatch.script_with_shell"), Hint: message.New("sbatch.hint_script_with_shell")})
 	} else if s.Script != "" && len(s.Command) == 0 {
@@ -177,7 +178,9 @@ func defaultsOf(job *sbatch.Job, s *fsm.Spec) Request {
 		r.MaxParallel = job.ArrayLimit
 	}
 	if len(s.After)+len(s.AfterAny)+len(s.AfterFailure) == 0 {
-		r.After, r.AfterAny, r.AfterFailure = job.AfterOK, job.AfterAny, job.AfterNotOK
+		r.After = job.AfterOK
+		r.AfterAny = job.AfterAny
+		r.AfterFailure = job.AfterNotOK
 	}
 	if s.Device.Nodes == 0 && s.Device.Node == "" {
 		r.Nodes = job.NodeCount()

@@ -42,7 +42,8 @@ func (m *maker) search(b *block) {
 		// Trials that all start together cannot learn from each other.
 		m.spec.MaxParallel = max(2, (s.Trials+3)/4)
 	}
-	m.spec.Search, m.lists = &s, true
+	m.spec.Search = &s
+	m.lists = true
 	m.warnRanges(b.search)
 }
 
@@ -151,9 +152,11 @@ func chosenTrial(s *fsm.Spec, ordinal int) (*renderer, error) {
 		case len(k.choices) > 0:
 			p.value = k.choices[int(point[i])]
 		case k.Integer:
-			p.value.Tag, p.value.Text = "!!int", string(k.Value(point[i]))
+			p.value.Tag = "!!int"
+			p.value.Text = string(k.Value(point[i]))
 		default:
-			p.value.Tag, p.value.Text = "!!float", string(k.Value(point[i]))
+			p.value.Tag = "!!float"
+			p.value.Text = string(k.Value(point[i]))
 		}
 		r.picks = append(r.picks, p)
 	}

@@ -104,7 +104,10 @@ func readSearch(p *yamldoc.Pair, r *report) *searchBlock {
 		return b
 	}
 	s := &b.settings
-	method, goal, stop, seed := string(fsm.SearchTPE), "", "none", -1
+	method := string(fsm.SearchTPE)
+	goal := ""
+	stop := "none"
+	seed := -1
 	ranges, parallel := message.New("config.hint_nearest", "key", "ranges"), message.New("search.hint_parallel")
 	fine := readFields(p.Val, searchPath, []field{
 		{"trials", into(&s.Trials, wholeFrom(1, MaxSweep)), message.New("search.hint_trials")},
@@ -123,7 +126,8 @@ func readSearch(p *yamldoc.Pair, r *report) *searchBlock {
 	if !fine {
 		return b
 	}
-	s.Method, s.Goal = fsm.SearchMethod(method), fsm.Goal(strings.TrimSuffix(goal, "imize"))
+	s.Method = fsm.SearchMethod(method)
+	s.Goal = fsm.Goal(strings.TrimSuffix(goal, "imize"))
 	if seed >= 0 {
 		s.Seed = new(uint64(seed))
 	}
@@ -211,7 +215,9 @@ func (k *searched) offer(choices []*yamldoc.Value) {
 // readNumbers parses {min: 1, max: 9} and reports whether it is valid. As in W&B, endpoints written
 // without a dot select integers.
 func (k *searched) readNumbers(r *report) bool {
-	m, path, hint := k.said.Val, rangesPath+"."+k.Key, message.New("search.hint_range")
+	m := k.said.Val
+	path := rangesPath + "." + k.Key
+	hint := message.New("search.hint_range")
 	said := func(key string) bool { return m.Get(key) != nil && !m.Get(key).Val.IsNull() }
 	k.Integer = !slices.ContainsFunc([]string{"min", "max", "step"}, func(key string) bool { return said(key) && m.Get(key).Val.Tag != "!!int" })
 	if !readFields(m, path, []field{

@@ -92,6 +92,7 @@ func TestQuotesKeepTheirText(t *testing.T) {
 // commandOf returns a spec with its command replaced by words.
 func commandOf(made *spec.Result, words ...string) *fsm.Spec {
 	s := made.Spec
-	s.Shell, s.Command = "", words
+	s.Shell = ""
+	s.Command = words
 	return &s
 }

@@ -51,9 +51,11 @@ func TestPowerLossWhileRunsReturn(t *testing.T) {
 	fixture.Must(t, SelectRuns(disk.Dir, "lab", false))
 	selected := disk.Now()
 	disk.EachCrash(func(c powerloss.Crash) error {
-		cluster, want := "lab", "runs/1/result"
+		cluster := "lab"
+		want := "runs/1/result"
 		if c.After(selected) {
-			cluster, want = "other", "left-lab/runs/1/result"
+			cluster = "other"
+			want = "left-lab/runs/1/result"
 		}
 		if err := SelectRuns(c.Dir, cluster, false); err != nil || !fixture.HasFile(c.Dir, want) {
 			return fmt.Errorf("%s is missing: %v", want, err)

@@ -38,7 +38,8 @@ func SelectRuns(dataDir, clusterID string, takeOver bool) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	owner, left := strings.TrimSpace(string(text)), leftDir(dataDir, clusterID)
+	owner := strings.TrimSpace(string(text))
+	left := leftDir(dataDir, clusterID)
 	if owner == clusterID {
 		return nil
 	}

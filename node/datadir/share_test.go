@@ -111,7 +111,8 @@ func TestAnotherAccountReadsOnlyDataSets(t *testing.T) {
 		t.Fatal(err)
 	}
 	look := exec.Command("sh", append([]string{"-c", `for f; do if [ -r "$f" ]; then echo "${f#$0/}"; fi; done`, dir}, all...)...)
-	look.Dir, look.SysProcAttr = "/", &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 65534, Gid: 65534}}
+	look.Dir = "/"
+	look.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 65534, Gid: 65534}}
 	out, err := look.CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v: %s", err, out)

@@ -143,7 +143,8 @@ func (c *Cluster) here(ctx context.Context) (r report) {
 		jobs, cancel := context.WithTimeout(ctx, jobTimeout)
 		defer cancel()
 		f, user := c.testJob(jobs)
-		r.Findings, r.RunsJobs = append(r.Findings, f), true
+		r.Findings = append(r.Findings, f)
+		r.RunsJobs = true
 		if os.Geteuid() != 0 || c.View().Accounts().Rule != fsm.AccountOfPerson {
 			r.Shared = user
 		}
@@ -176,7 +177,8 @@ func (c *Cluster) testJob(ctx context.Context) (f Finding, user string) {
 // names by that account, and those on which experiments run as their users under "".
 func judgeAccounts(machines map[string][]string) (found []Finding) {
 	for _, user := range slices.Sorted(maps.Keys(machines)) {
-		names, fix := strings.Join(machines[user], ", "), message.New("doctor.accounts_convert")
+		names := strings.Join(machines[user], ", ")
+		fix := message.New("doctor.accounts_convert")
 		if user == "root" {
 			fix = message.New("doctor.accounts_rule")
 		}

@@ -47,7 +47,9 @@ func TestChecksOfOtherMachines(t *testing.T) {
 	} {
 		mux := http.NewServeMux()
 		if c != nil {
-			c.View, c.Unable, c.Certificates = fsm.New().View, func() (none message.Message) { return none }, &tlscert.Store{}
+			c.View = fsm.New().View
+			c.Unable = func() (none message.Message) { return none }
+			c.Certificates = &tlscert.Store{}
 			c.Mount(mux)
 		}
 		server := httptest.NewServer(mux)
@@ -92,7 +94,10 @@ func TestJudgeCertificate(t *testing.T) {
 
 func TestJudgeBinary(t *testing.T) {
 	dir := t.TempDir()
-	packaged, other, link, unit := filepath.Join(dir, "packaged"), filepath.Join(dir, "other"), filepath.Join(dir, "link"), filepath.Join(dir, "unit")
+	packaged := filepath.Join(dir, "packaged")
+	other := filepath.Join(dir, "other")
+	link := filepath.Join(dir, "link")
+	unit := filepath.Join(dir, "unit")
 	if err := errors.Join(os.WriteFile(packaged, nil, 0o755), os.WriteFile(other, nil, 0o755), os.Symlink(packaged, link), os.WriteFile(unit, nil, 0o644)); err != nil {
 		t.Fatal(err)
 	}

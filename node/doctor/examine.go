@@ -55,12 +55,14 @@ func examineRoom(dataDir string) Finding {
 	f := Finding{Check: "disk"}
 	disk, err := diskbudget.Measure(datadir.Nearest(dataDir))
 	if err != nil {
-		f.Detail, f.Fix = fmt.Sprintf("%s: %v", dataDir, err), "choose another directory with --data"
+		f.Detail = fmt.Sprintf("%s: %v", dataDir, err)
+		f.Fix = "choose another directory with --data"
 		return f
 	}
 	f.Detail = fmt.Sprintf("%s has %d GiB free", dataDir, disk.Free>>30)
 	if kind, fault := datadir.JudgeFilesystem(disk.Type); fault != "" {
-		f.Detail, f.Fix = fmt.Sprintf("%s is on %s: %s", dataDir, kind, fault), "choose a directory on a local disk with --data"
+		f.Detail = fmt.Sprintf("%s is on %s: %s", dataDir, kind, fault)
+		f.Fix = "choose a directory on a local disk with --data"
 		return f
 	}
 	larger, room := disk.Larger()
@@ -99,14 +101,16 @@ func examineSync(dataDir string) Finding {
 	for range 15 {
 		began := time.Now()
 		if err := atomicfile.Write(filepath.Join(dir, "probe"), make([]byte, 4096), 0o600); err != nil {
-			f.Detail, f.Fix = err.Error(), "check the disk for errors, or choose another one with --data"
+			f.Detail = err.Error()
+			f.Fix = "check the disk for errors, or choose another one with --data"
 			return f
 		}
 		took = append(took, time.Since(began))
 	}
 	slices.Sort(took)
 	median := took[len(took)/2]
-	f.OK, f.Detail = median < slowSync, fmt.Sprintf("a small synced write takes %.1f ms", float64(median.Microseconds())/1000)
+	f.OK = median < slowSync
+	f.Detail = fmt.Sprintf("a small synced write takes %.1f ms", float64(median.Microseconds())/1000)
 	if !f.OK {
 		f.Fix = "put the data directory on an SSD with --data"
 	}
@@ -117,12 +121,14 @@ func examineGPUs(ctx context.Context, excluded []string) Finding {
 	f := Finding{Check: "GPUs"}
 	exclude, err := gpu.ParseExclusions(excluded)
 	if err != nil {
-		f.Detail, f.Fix = err.Error(), "correct the setting exclude_gpus"
+		f.Detail = err.Error()
+		f.Fix = "correct the setting exclude_gpus"
 		return f
 	}
 	m, err := gpu.Open(ctx, gpu.Options{Exclude: exclude, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
-		f.Detail, f.Fix = err.Error(), "check the output of nvidia-smi"
+		f.Detail = err.Error()
+		f.Fix = "check the output of nvidia-smi"
 		return f
 	}
 	defer m.Close()
@@ -150,9 +156,12 @@ func judgeGPUs(r gpu.Reading, cards int, took time.Duration) Finding {
 	}
 	switch {
 	case len(bad) > 0:
-		f.OK, f.Detail, f.Fix = false, strings.Join(bad, "; "), strings.Join(slices.Compact(fixes), "; ")
+		f.OK = false
+		f.Detail = strings.Join(bad, "; ")
+		f.Fix = strings.Join(slices.Compact(fixes), "; ")
 	case len(r.GPUs) == 0 && cards > 0:
-		f.OK, f.Detail = false, fmt.Sprintf("found %d NVIDIA GPUs, but no driver responds", cards)
+		f.OK = false
+		f.Detail = fmt.Sprintf("found %d NVIDIA GPUs, but no driver responds", cards)
 		f.Fix = "sudo ubuntu-drivers install && sudo reboot (elsewhere: install NVIDIA's driver)"
 	case len(r.GPUs) == 0:
 		f.Detail = f.Codes.Say("detail", message.New("doctor.no_gpu"))

@@ -51,7 +51,8 @@ func TestWhichGPUsAreTested(t *testing.T) {
 		{UUID: "GPU-5678"}, {UUID: "GPU-slow"}, {UUID: "GPU-late"},
 	}
 	for i := range gpus {
-		gpus[i].Index, gpus[i].State = i, gpu.OK
+		gpus[i].Index = i
+		gpus[i].State = gpu.OK
 	}
 	gpus[6].State = gpu.Bad
 	expectFindings(t, h.testGPUs(ctx, gpus),

@@ -101,7 +101,8 @@ func peoplesLab(t *testing.T) *nodetest.Node {
 	t.Helper()
 	dir := filepath.Join(openDir(t), "cvlab")
 	return nodetest.Start(t, 1, func(_ int, o *node.Options) {
-		o.DataDir, o.Accounts = dir, "" // the default when nothing is configured
+		o.DataDir = dir
+		o.Accounts = "" // the default when nothing is configured
 	}).Nodes[0]
 }
 

@@ -39,14 +39,16 @@ func wantBackup(t *testing.T, c *client.Client, id uint64, attempt int, original
 func outsideCheckpointsSurvive(t *testing.T, lab programLab, weights string) {
 	t.Run("outside, a save before a rejection", func(t *testing.T) {
 		t.Parallel()
-		l, out := lab.in(t), t.TempDir()
+		l := lab.in(t)
+		out := t.TempDir()
 		d := l.run("outside.py --fault early --output_dir "+out, api.AddRequest{})
 		l.wantFallback(d, "the program did not load", weights)
 		l.wantEpoch(d.ID, runs.BackupPath(2, out+"/last.pt"), 3)
 	})
 	t.Run("outside, a forgotten score", func(t *testing.T) {
 		t.Parallel()
-		l, out := lab.in(t), t.TempDir()
+		l := lab.in(t)
+		out := t.TempDir()
 		d := l.run("outside.py --fault best --output_dir "+out, api.AddRequest{})
 		backup := runs.BackupPath(2, out+"/best.pt")
 		if d.Restart.State != api.Resumed || !strings.Contains(d.Restart.Sentence, backup) {
@@ -59,7 +61,8 @@ func outsideCheckpointsSurvive(t *testing.T, lab programLab, weights string) {
 	})
 	t.Run("outside, Keras", func(t *testing.T) {
 		t.Parallel()
-		l, name := lab.in(t), t.TempDir()+"/model.keras"
+		l := lab.in(t)
+		name := t.TempDir() + "/model.keras"
 		simulated, err := filepath.Abs("testdata/programs/simulated")
 		fixture.Must(t, err)
 		script := fmt.Sprintf(`cd %s; %s -B -c 'import keras; keras.Model().save(%q)'; [ $CVLAB_ATTEMPT = 2 ]`, simulated, l.python, name)
@@ -72,7 +75,8 @@ func outsideCheckpointsSurvive(t *testing.T, lab programLab, weights string) {
 	for arguments, epochs := range map[string]string{"{checkpoint}": "1 2 3 1 4 5 6", "OUT/last.pt": fromStart} {
 		t.Run("outside, a hint after a start-over", func(t *testing.T) {
 			t.Parallel()
-			l, out := lab.in(t), t.TempDir()
+			l := lab.in(t)
+			out := t.TempDir()
 			id := l.add("outside.py --fault second --output_dir "+out, api.AddRequest{OnResume: fsm.OnResumeNone}).Experiments[0].ID
 			l.WaitStatus(id, fsm.Failed)
 			l.Propose("admin", &fsm.Annotate{Experiments: []uint64{id}, OnResume: "--resume " + strings.Replace(arguments, "OUT", out, 1)})
@@ -92,7 +96,8 @@ func outsideCheckpointsSurvive(t *testing.T, lab programLab, weights string) {
 // Without the hooks, the output directory in the command is searched.
 func TestBackupsOfAnyProgramArePrivate(t *testing.T) {
 	t.Parallel()
-	l, out := newSharedLab(t, 24), t.TempDir()+"/내 실험"
+	l := newSharedLab(t, 24)
+	out := t.TempDir() + "/내 실험"
 	ana, ben := newPerson(t, l.Node, "ana"), newPerson(t, l.Node, "ben")
 	script := `for d in a b; do mkdir -p "$2/$d"; echo $d$CVLAB_ATTEMPT >"$2/$d/model.h5"; done; [ $CVLAB_ATTEMPT = 3 ]`
 	added, err := ana.Add(t.Context(), api.AddRequest{Retries: new(2), Command: []string{"sh", "-c", script, "sh", "--output_dir", out}})

@@ -143,7 +143,8 @@ func TestCheckpointsAreDeletedOnMachinesThatWereAway(t *testing.T) {
 	refuses("have changed")
 
 	maker.Stop()
-	q.Listed, q.DryRun = "", true
+	q.Listed = ""
+	q.DryRun = true
 	would, err := other.Client().DeleteCheckpoints(ctx, q)
 	if err != nil {
 		t.Fatal(err)
@@ -158,7 +159,8 @@ func TestCheckpointsAreDeletedOnMachinesThatWereAway(t *testing.T) {
 	if !strings.Contains(would.Message, "cannot be retried") {
 		t.Errorf("no warning about run %d: %q", waiting, would.Message)
 	}
-	q.Listed, q.DryRun = would.Listed, false
+	q.Listed = would.Listed
+	q.DryRun = false
 	if _, err := other.Client().DeleteCheckpoints(ctx, q); err != nil {
 		t.Fatal(err)
 	}

@@ -102,10 +102,12 @@ func TestEveryClientCall(t *testing.T) {
 	lab := nodetest.Start(t, 2, func(i int, o *node.Options) {
 		o.NotifyAllow = netip.Addr.IsLoopback
 		if i == 1 {
-			o.SimulatedGPUs, o.NoExec = 0, true
+			o.SimulatedGPUs = 0
+			o.NoExec = true
 		}
 	})
-	m, c := lab.Nodes[0], calls{t, map[string]bool{}}
+	m := lab.Nodes[0]
+	c := calls{t, map[string]bool{}}
 	admin, err := client.New(client.Options{URL: m.Client().URL(), Token: newUser(t, m, "boss", fsm.Admin).token, RetryFor: nodetest.Patience})
 	c.check("client.New", admin, err, true)
 	c.check("URL", admin.URL(), nil, admin.URL() == m.Client().URL())
@@ -195,7 +197,8 @@ func (c calls) experiments(m *nodetest.Node, x *client.Client) uint64 {
 }
 
 func (c calls) files(x *client.Client, id uint64) {
-	ctx, q := c.t.Context(), client.FilesQuery{ID: id}
+	ctx := c.t.Context()
+	q := client.FilesQuery{ID: id}
 	logs, err := x.Logs(ctx, id, client.LogOptions{From: 1})
 	text, err := readAll(logs, err)
 	c.check("Logs", text, err, text == "ello\n")
@@ -290,7 +293,8 @@ func (c calls) projects(x *client.Client) {
 }
 
 func (c calls) reports(x *client.Client, run uint64) {
-	ctx, text := c.t.Context(), fmt.Sprintf("A *result*.\n\n```table\nruns: %d\n```\n", run)
+	ctx := c.t.Context()
+	text := fmt.Sprintf("A *result*.\n\n```table\nruns: %d\n```\n", run)
 	content, err := x.PreviewReport(ctx, text)
 	c.check("PreviewReport", content, err, len(content.Blocks) == 1)
 	report, err := x.SaveReport(ctx, 0, api.ReportRequest{Title: new("Week"), Text: &text, Project: new(oddProject)})
@@ -404,7 +408,8 @@ func (c calls) users(x *client.Client) {
 }
 
 func (c calls) notifications(x *client.Client) {
-	ctx, arrived := c.t.Context(), make(chan struct{}, 100)
+	ctx := c.t.Context()
+	arrived := make(chan struct{}, 100)
 	hook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { arrived <- struct{}{} }))
 	defer hook.Close()
 	err := x.PatchDelivery(ctx, api.DeliveryPatch{Address: new("https://lab.example")})
@@ -480,7 +485,9 @@ func (c calls) attachments(m *nodetest.Node, x *client.Client) {
 }
 
 func (c calls) cluster(lab *nodetest.Lab, x *client.Client) {
-	ctx, m, other := c.t.Context(), lab.Nodes[0], lab.Nodes[1]
+	ctx := c.t.Context()
+	m := lab.Nodes[0]
+	other := lab.Nodes[1]
 	status, err := x.Cluster(ctx)
 	c.check("Cluster", status, err, len(status.Nodes) == 2)
 	replica, err := x.Replica(ctx)

@@ -53,7 +53,8 @@ func storedBytes(m *nodetest.Node) (sum int64) {
 func TestShippedCodeCountsAndIsDeleted(t *testing.T) {
 	needs.Slow(t)
 	const size = 8 << 20
-	lab, ctx := nodetest.Start(t, 2), t.Context()
+	lab := nodetest.Start(t, 2)
+	ctx := t.Context()
 	m := lab.Nodes[0]
 	data := make([]byte, size)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(data) // never fails
@@ -102,7 +103,9 @@ func TestShippedCodeCountsAndIsDeleted(t *testing.T) {
 func TestDatasetCopiesCountAsDiskUsage(t *testing.T) {
 	const size = 1 << 20
 	lab, _ := withStorageNode(t, func(*node.Options) {})
-	c, ctx, dir := lab.Nodes[0].Client(), t.Context(), t.TempDir()
+	c := lab.Nodes[0].Client()
+	ctx := t.Context()
+	dir := t.TempDir()
 	must := func(_ any, err error) {
 		t.Helper()
 		if err != nil {

@@ -75,7 +75,8 @@ func TestContinuedTrainingEqualsAnUninterruptedOne(t *testing.T) {
 		}
 	}
 	now := *l.attempts(first)[0]
-	now.DiskBytes, now.DiskFinal = attempt.DiskBytes, attempt.DiskFinal // they are measured later
+	now.DiskBytes = attempt.DiskBytes
+	now.DiskFinal = attempt.DiskFinal // they are measured later
 	if after := l.outcome(python, first); after != before || !reflect.DeepEqual(now, attempt) {
 		t.Errorf("the original has changed from %s %+v to %s %+v", before, attempt, after, now)
 	}

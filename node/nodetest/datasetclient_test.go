@@ -12,7 +12,9 @@ import (
 
 func (c calls) datasets(lab *nodetest.Lab, x *client.Client) {
 	const name = "고양이+1"
-	ctx, other, dir := c.t.Context(), lab.Nodes[1], c.t.TempDir()
+	ctx := c.t.Context()
+	other := lab.Nodes[1]
+	dir := c.t.TempDir()
 	write := func(text string) {
 		if err := os.WriteFile(filepath.Join(dir, oddFile), []byte(text), 0o644); err != nil {
 			c.t.Fatal(err)

@@ -156,7 +156,8 @@ func TestTheCacheEvictsTheLeastRecentlyUsedCopy(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			lab, c := withStorageNode(t, func(o *node.Options) { full.limit(t, o) })
-			ctx, second := t.Context(), api.DatasetCopies{Nodes: []string{"m2"}}
+			ctx := t.Context()
+			second := api.DatasetCopies{Nodes: []string{"m2"}}
 			for _, name := range []string{"a", "b", "c"} {
 				c.add(name, c.fill(name, size))
 				c.sync(name)
@@ -261,7 +262,8 @@ func TestWipedCachesAgreeWithTheStateAgain(t *testing.T) {
 
 func TestDatasetsArePrivateUntilShared(t *testing.T) {
 	lab, admin := withStorageNode(t, func(*node.Options) {})
-	ctx, m := t.Context(), lab.Nodes[0]
+	ctx := t.Context()
+	m := lab.Nodes[0]
 	ana, bob := curator{t, newUser(t, m, "ana", fsm.Member).Client}, curator{t, newUser(t, m, "bob", fsm.Member).Client}
 	dir := ana.fill("cat", 300)
 	scan := ana.add("pets", dir)
@@ -360,7 +362,8 @@ func TestADatasetIsReadWithItsOwnersAccount(t *testing.T) {
 	if !withAccounts(t) {
 		return
 	}
-	m, dir := peoplesLab(t), filepath.Join(openDir(t), "pets")
+	m := peoplesLab(t)
+	dir := filepath.Join(openDir(t), "pets")
 	ana, stranger := curator{t, newPerson(t, m, "ana").Client}, curator{t, newPerson(t, m, "eve").Client}
 	ana.must(errors.Join(os.Mkdir(dir, 0o750), os.WriteFile(dir+"/cat.jpg", []byte("cat"), 0o644), os.Chown(dir, 0, 30100)))
 	ana.add("pets", dir) // through her group

@@ -43,7 +43,8 @@ func TestAHintContinuesTheFurthestAttempt(t *testing.T) {
 	l.WaitStatus(id, fsm.Cancelled)
 	l.Propose("ana", &fsm.Retry{Experiments: []uint64{id}})
 	d := l.WaitStatus(id, fsm.Completed)
-	third, output := d.Attempts[2], l.Output(id)
+	third := d.Attempts[2]
+	output := l.Output(id)
 	if third.Restored.Attempt != 1 || !strings.Contains(third.Origin, "got further") || d.IfInterrupted != nil {
 		t.Errorf("attempt 3 %s; %+v", third.Origin, d.IfInterrupted)
 	}

@@ -18,7 +18,8 @@ import (
 func TestFalseGossipStartsAndStopsNothing(t *testing.T) {
 	lab := nodetest.Start(t, 2)
 	leader := lab.Leader()
-	victim, c := lab.Other(leader), leader.Client()
+	victim := lab.Other(leader)
+	c := leader.Client()
 	running := []uint64{leader.Run("sleep 600"), leader.Run("sleep 600")}
 	for _, id := range running {
 		leader.WaitStatus(id, fsm.Running)

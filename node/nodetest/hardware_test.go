@@ -61,7 +61,8 @@ func TestASweepAvoidsAGPUWithoutKernels(t *testing.T) {
 func TestAFailingSweepIsHeldAndShowsItsErrorOnce(t *testing.T) {
 	t.Parallel()
 	l := nodetest.Start(t, 2)
-	m, gate := l.Leader(), filepath.Join(t.TempDir(), "gate")
+	m := l.Leader()
+	gate := filepath.Join(t.TempDir(), "gate")
 	// The runs wait until both machines have one, and only the first two end before the hold.
 	ids := submitSeeds(t, m, 6, `case $0 in a|b) gate=`+gate+`;; *) gate=`+gate+`2;; esac
 		until [ -e $gate ]; do sleep 0.05; done; echo "ValueError: unknown key learning_rat=0.$CVLAB_EXPERIMENT"; exit 1`)

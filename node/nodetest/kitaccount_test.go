@@ -53,15 +53,18 @@ func TestTheKitIsTriedWithoutRoot(t *testing.T) {
 		{"where experiments run as root", "ana", fsm.AccountOfNode, 1, "git 0 secret\nimport 0 secret\n"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			kit, told := openDir(t), filepath.Join(openDir(t), "told")
+			kit := openDir(t)
+			told := filepath.Join(openDir(t), "told")
 			setUp := exec.Command("sh", "-c", tellingKit)
-			setUp.Dir, setUp.Env = kit, append(os.Environ(), "TOLD="+told, "OWNER="+c.owner)
+			setUp.Dir = kit
+			setUp.Env = append(os.Environ(), "TOLD="+told, "OWNER="+c.owner)
 			if out, err := setUp.CombinedOutput(); err != nil {
 				t.Fatalf("%v: %s", err, out)
 			}
 			nodetest.Start(t, c.machines, func(i int, o *node.Options) {
 				if o.Accounts = c.rule; i == c.machines-1 {
-					o.Kit.Dir, o.Kit.Command = kit, []string{python, "{kit}/main.py"}
+					o.Kit.Dir = kit
+					o.Kit.Command = []string{python, "{kit}/main.py"}
 				}
 			})
 			ctx, cancel := context.WithTimeout(t.Context(), nodetest.Patience)

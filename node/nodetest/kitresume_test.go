@@ -28,7 +28,8 @@ func TestKitContinuesElsewhere(t *testing.T) {
 	needs.Slow(t)
 	t.Parallel()
 	const testdata = "../worker/internal/prepare/testdata/"
-	python, kit := needs.Python(t, "torch, yaml"), t.TempDir()
+	python := needs.Python(t, "torch, yaml")
+	kit := t.TempDir()
 	read := func(name string) string {
 		text, err := os.ReadFile(name)
 		fixture.Must(t, err)
@@ -46,7 +47,8 @@ func TestKitContinuesElsewhere(t *testing.T) {
 		}
 	})
 	l := &sharedLab{Node: lab.Nodes[0], t: t, gates: t.TempDir()}
-	admin, path := l.Client(), filepath.Dir(python)+":"+os.Getenv("PATH")
+	admin := l.Client()
+	path := filepath.Dir(python) + ":" + os.Getenv("PATH")
 	until(t, "the kit", func(context.Context) bool { return l.View().Node(l.ID()).Kit })
 	type training struct {
 		agent string
@@ -58,7 +60,8 @@ func TestKitContinuesElsewhere(t *testing.T) {
 	}
 	for _, c := range trainings {
 		t.Run(fmt.Sprint(c), func(t *testing.T) {
-			l, gate := l.in(t), filepath.Join(t.TempDir(), "gate")
+			l := l.in(t)
+			gate := filepath.Join(t.TempDir(), "gate")
 			config := strings.NewReplacer("supervised", c.agent, "sgd", "adam").Replace(read(testdata + "kit/two.yaml"))
 			add := func(more string) uint64 {
 				added, err := admin.Add(t.Context(), api.AddRequest{Config: config + more, GPUs: &c.ranks, Env: map[string]string{"OMP_NUM_THREADS": "1", "PATH": path}})

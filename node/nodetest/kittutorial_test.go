@@ -33,7 +33,8 @@ func TestTheKitsTutorialTrains(t *testing.T) {
 			o.SimulatedGPUs = 4
 		}
 	})
-	server, deadline := lab.Nodes[0], time.Now().Add(5*time.Minute)
+	server := lab.Nodes[0]
+	deadline := time.Now().Add(5 * time.Minute)
 	for p := (api.Preview{}); p.Filled == nil; time.Sleep(200 * time.Millisecond) { // until the kit is announced
 		var err error
 		if p, err = server.Client().Preview(t.Context(), api.AddRequest{Config: "model: resnet18\n"}); err != nil || time.Now().After(deadline) {

@@ -23,7 +23,10 @@ func newSmallDiskLab(t *testing.T, inodes int) (l *sharedLab, outside string) {
 	needs.Root(t)
 	disk := t.TempDir()
 	needs.Disk(t, disk, fmt.Sprintf("size=128m,nr_inodes=%d,mode=755", inodes))
-	lab := nodetest.Start(t, 1, func(_ int, o *node.Options) { o.DataDir, o.SimulatedGPUs = filepath.Join(disk, "data"), 2 })
+	lab := nodetest.Start(t, 1, func(_ int, o *node.Options) {
+		o.DataDir = filepath.Join(disk, "data")
+		o.SimulatedGPUs = 2
+	})
 	return &sharedLab{Node: lab.Nodes[0], t: t, gates: t.TempDir()}, filepath.Join(disk, "outside")
 }
 

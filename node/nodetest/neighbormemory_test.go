@@ -26,7 +26,10 @@ type memoryLab struct{ *sharedLab }
 func newMemoryLab(t *testing.T, polling bool, shm string) memoryLab {
 	t.Helper()
 	lab := nodetest.Start(t, 1, func(_ int, o *node.Options) {
-		o.SimulatedGPUs, o.RunMemory, o.NoCgroups, o.ShmDir = 2, 512*mebibyte, polling, shm
+		o.SimulatedGPUs = 2
+		o.RunMemory = 512 * mebibyte
+		o.NoCgroups = polling
+		o.ShmDir = shm
 	})
 	return memoryLab{&sharedLab{Node: lab.Nodes[0], t: t, gates: t.TempDir()}}
 }

@@ -22,13 +22,15 @@ import (
 // Each script is asked to pause as epoch 3 begins, and waits at epoch 4. It must be paused there,
 // be seen to resume, and end with the weights of a run in a terminal.
 func TestRealFrameworksPause(t *testing.T) {
-	python, code := filepath.Join(needs.Frameworks(t), "bin", "python"), t.TempDir()
+	python := filepath.Join(needs.Frameworks(t), "bin", "python")
+	code := t.TempDir()
 	fixture.Must(t, os.CopyFS(code, os.DirFS("../../cmd/cvlab/testdata/unmodified")))
 	fixture.WriteFiles(t, code, map[string]string{"cvlab_run.py": helpers.Run})
 	weights := regexp.MustCompile(`"weights": "\w+"`)
 	for _, script := range []string{"plain.py", "with_lightning.py", "with_trainer.py"} {
 		terminal := exec.CommandContext(t.Context(), python, filepath.Join(code, script))
-		terminal.Dir, terminal.Env = t.TempDir(), append(os.Environ(), "GATES="+t.TempDir(), "OMP_NUM_THREADS=1")
+		terminal.Dir = t.TempDir()
+		terminal.Env = append(os.Environ(), "GATES="+t.TempDir(), "OMP_NUM_THREADS=1")
 		out, err := terminal.CombinedOutput()
 		want := string(weights.Find(out))
 		if err != nil || want == "" {
@@ -72,7 +74,8 @@ func TestRealFrameworksContinue(t *testing.T) {
 	lab := programLab{newSharedLab(t, 24), python}
 	for framework, added := range map[string]string{"lightning": `epoch=2-step=6.ckpt`, "transformers": `out/checkpoint-3 `, "accelerate": `out/3,`} {
 		t.Run(framework, func(t *testing.T) {
-			l, command := lab.in(t), "real.py --use "+framework
+			l := lab.in(t)
+			command := "real.py --use " + framework
 			l.want(continuation{command, "", added, api.Resumed, eachOnce, 0}, l.undisturbed(command))
 		})
 	}

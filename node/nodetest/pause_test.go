@@ -87,7 +87,8 @@ func TestShortRunBorrowsAGPU(t *testing.T) {
 	if len(weights) != 1 || weights[""] || undisturbed == 0 {
 		t.Errorf("%d trainings were undisturbed, and all ended with %v", undisturbed, weights)
 	}
-	e, resumed := l.View().Experiment(paused), l.attempts(paused)[1]
+	e := l.View().Experiment(paused)
+	resumed := l.attempts(paused)[1]
 	if resumed.Token.Index < borrower.Token.Index || e.Failures+e.Losses > 0 {
 		t.Errorf("attempt %s resumed, the short run was %s; %d failures, %d losses", resumed.Token, borrower.Token, e.Failures, e.Losses)
 	}

@@ -97,7 +97,8 @@ type continuation struct {
 func (l programLab) want(c continuation, weights string) api.Detail {
 	l.t.Helper()
 	d := l.run(c.command, api.AddRequest{OnResume: c.onResume})
-	last, output := d.Attempts[len(d.Attempts)-1], l.Output(d.ID)
+	last := d.Attempts[len(d.Attempts)-1]
+	output := l.Output(d.ID)
 	if !regexp.MustCompile(c.added).MatchString(last.Added) || (last.Added != "" && !strings.HasPrefix(output, "cvlab: "+last.Added+"\n")) {
 		l.t.Errorf("added %q, want %q, also first in:\n%s", last.Added, c.added, output)
 	}
@@ -226,7 +227,8 @@ func programsContinue(t *testing.T, python string) {
 	outsideCheckpointsSurvive(t, lab, weights)
 	t.Run("output outside the run directory", func(t *testing.T) {
 		t.Parallel()
-		l, out := lab.in(t), t.TempDir()
+		l := lab.in(t)
+		out := t.TempDir()
 		added := l.add("outside.py --output_dir "+out, api.AddRequest{})
 		d := l.WaitStatus(added.Experiments[0].ID, fsm.Completed)
 		files, err := l.Client().Files(t.Context(), client.FilesQuery{ID: d.ID})

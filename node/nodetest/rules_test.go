@@ -14,7 +14,8 @@ import (
 func TestRulesCorrectResults(t *testing.T) {
 	needs.Slow(t)
 	m := nodetest.Start(t, 1).Nodes[0]
-	x, ctx := m.Client(), t.Context()
+	x := m.Client()
+	ctx := t.Context()
 	const prints = `printf 'step,val_acc\n1,0.5\n' > m.csv; echo '<2> gain 7'; echo '<4> gain 9'`
 	ended := m.Run(prints)
 	m.WaitStatus(ended, fsm.Completed)

@@ -126,7 +126,8 @@ func (u *user) await(id uint64) api.Detail {
 // ship uploads files as code and returns its digest.
 func ship(t *testing.T, c *client.Client, diff string, files map[string]string) string {
 	t.Helper()
-	dir, s := t.TempDir(), api.CodeSnapshot{Diff: diff}
+	dir := t.TempDir()
+	s := api.CodeSnapshot{Diff: diff}
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(files[name]), 0o600); err != nil {
 			t.Fatal(err)
@@ -469,7 +470,8 @@ func TestLiveOutputMasksAcrossPieces(t *testing.T) {
 	feed := func() (err error) { // next chunk, once the client has caught up
 		if len(seen) == written && len(pieces) > 0 {
 			_, err = in.WriteString(pieces[0])
-			written, pieces = written+len(pieces[0]), pieces[1:]
+			written = written + len(pieces[0])
+			pieces = pieces[1:]
 		}
 		return err
 	}

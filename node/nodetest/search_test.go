@@ -29,7 +29,8 @@ func searchOf(t *testing.T, m *nodetest.Node, id uint64) *api.Search {
 func TestATrialThatFallsBehindIsStoppedAndContinued(t *testing.T) {
 	needs.Slow(t)
 	lab := nodetest.Start(t, 3)
-	m, signs := lab.Nodes[0], t.TempDir()
+	m := lab.Nodes[0]
+	signs := t.TempDir()
 	allow := func(name string) {
 		if err := os.WriteFile(filepath.Join(signs, name), nil, 0o600); err != nil {
 			t.Fatal(err)
@@ -87,7 +88,8 @@ printf 'step,val_acc\n10,{acc}\n20,0.05\n' > m.csv; await end`
 func TestASearchSurvivesItsLeader(t *testing.T) {
 	needs.Slow(t)
 	lab := nodetest.Start(t, 3)
-	leader, log := lab.Leader(), filepath.Join(t.TempDir(), "ran")
+	leader := lab.Leader()
+	log := filepath.Join(t.TempDir(), "ran")
 	m := lab.Other(leader)
 	request := api.AddRequest{
 		Command: []string{"bash", "-c", `echo {x} >> ` + log + `; printf 'step,train_loss,val_loss\n1,1,{x}\n' > m.csv`},

@@ -23,7 +23,8 @@ func TestRunsGetSecretsThatNobodyReads(t *testing.T) {
 		t.Fatal(err)
 	}
 	// The other machine soon has a copy, even if it joined after the secret was set.
-	deadline, look := time.After(30*time.Second), time.NewTicker(20*time.Millisecond)
+	deadline := time.After(30 * time.Second)
+	look := time.NewTicker(20 * time.Millisecond)
 	defer look.Stop()
 	for there := false; !there; {
 		list, err := last.Client().Secrets(t.Context())

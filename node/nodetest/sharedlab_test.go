@@ -50,9 +50,11 @@ func newSharedLab(t *testing.T, sizes ...uint64) *sharedLab {
 // submit requests one GPU unless r specifies otherwise, and returns the first experiment.
 func (l *sharedLab) submit(user, script string, r api.AddRequest) uint64 {
 	l.t.Helper()
-	r.Command, r.Env = []string{"sh", "-c", prelude + script}, map[string]string{"GATES": l.gates}
+	r.Command = []string{"sh", "-c", prelude + script}
+	r.Env = map[string]string{"GATES": l.gates}
 	if r.Config != "" {
-		r.Command, r.Config = nil, fmt.Sprintf("%s\ncvlab: {command: [sh, -c, %q]}", r.Config, prelude+script)
+		r.Command = nil
+		r.Config = fmt.Sprintf("%s\ncvlab: {command: [sh, -c, %q]}", r.Config, prelude+script)
 	}
 	if r.GPUs == nil {
 		r.GPUs = new(1)

@@ -64,7 +64,9 @@ func newStallLab(t *testing.T, nodes int) *stallLab {
 	t.Cleanup(hook.Close)
 	l.hook = hook.URL
 	l.Lab = nodetest.Start(t, nodes, func(i int, o *node.Options) {
-		o.StallAfter, o.CPUSlots, o.NotifyAllow = 2*time.Second, 8, netip.Addr.IsLoopback
+		o.StallAfter = 2 * time.Second
+		o.CPUSlots = 8
+		o.NotifyAllow = netip.Addr.IsLoopback
 		o.SimulatedFile = l.write(fmt.Sprintf("gpus%d.json", i), `{"gpus": [{"index": 0, "memory_total": 8589934592}]}`)
 	})
 	t.Cleanup(func() {
@@ -246,7 +248,8 @@ func (f *slowFile) Read(ctx context.Context, _ fs.FileHandle, _ []byte, _ int64)
 func mountSlowFile(t *testing.T, delay time.Duration) string {
 	t.Helper()
 	needs.Root(t)
-	dir, root := t.TempDir(), &fs.Inode{}
+	dir := t.TempDir()
+	root := &fs.Inode{}
 	server, err := fs.Mount(dir, root, &fs.Options{
 		MountOptions: fuse.MountOptions{DirectMountStrict: true},
 		OnAdd: func(ctx context.Context) {
@@ -391,7 +394,8 @@ func TestQuietRunsRaiseNoAlarm(t *testing.T) {
 		return len(a) > 0 && a[0].StallReported != 0
 	})
 	for name, id := range ids {
-		a, e := l.attempts(id)[0], l.Nodes[0].View().Experiment(id)
+		a := l.attempts(id)[0]
+		e := l.Nodes[0].View().Experiment(id)
 		// On a slow machine the control may take five times as long as the validation.
 		late := name == "validation seen before" && a.StallReported > fsm.Duration(15*time.Second)
 		if (a.StallReported != 0 && !late) || e.Status != fsm.Running {

@@ -16,7 +16,8 @@ import (
 func BenchmarkStorageReport(b *testing.B) {
 	for _, machines := range []int{1, 3} {
 		l := nodetest.Start(b, machines)
-		leader, now := l.Leader(), time.Now()
+		leader := l.Leader()
+		now := time.Now()
 		var adding sync.WaitGroup
 		for worker := range 200 {
 			adding.Go(func() {

@@ -34,7 +34,9 @@ type launchScript struct {
 func generateScript(seed uint64, program string) (s launchScript) {
 	random := rand.New(rand.NewPCG(seed, 1))
 	oneOf := func(choices ...string) string { return choices[random.IntN(len(choices))] }
-	stages, rates, seeds := oneOf("1", "1", "1 2"), oneOf("0.1", "0.1 0.01"), oneOf("0", "0 1", "0 1 2")
+	stages := oneOf("1", "1", "1 2")
+	rates := oneOf("0.1", "0.1 0.01")
+	seeds := oneOf("0", "0 1", "0 1 2")
 	variables := "export FORMAT=" + oneOf("print", "print", "stderr", "csv") + " RESUMES=" + oneOf("", "1")
 	var names []string
 	for _, stage := range strings.Fields(stages) {
@@ -92,10 +94,12 @@ func TestScriptsEqualSeparateRuns(t *testing.T) {
 	t.Parallel()
 	path, err := filepath.Abs("testdata/programs/wrapped.py")
 	fixture.Must(t, err)
-	lab, program := newSharedLab(t, 24, 24, 24, 24), needs.Python(t, "sys")+" "+path
+	lab := newSharedLab(t, 24, 24, 24, 24)
+	program := needs.Python(t, "sys") + " " + path
 	for seed := *firstScript; seed < *firstScript+*scripts; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			l, s := lab.in(t), generateScript(uint64(seed), program)
+			l := lab.in(t)
+			s := generateScript(uint64(seed), program)
 			together, apart := fmt.Sprint("together", seed), fmt.Sprint("apart", seed)
 			id := l.submit("ana", s.text, api.AddRequest{Project: together})
 			if s.interrupted {

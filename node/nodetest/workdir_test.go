@@ -57,7 +57,8 @@ func TestAnotherPathIsReported(t *testing.T) {
 		o.Supervisor = append([]string{"/bin/sh", "-c", `[ "$1" != --stage ] && exec "$0" supervise "$@"`}, os.Args[0])
 	})
 	d, got := moveOnce(t, l)
-	local, why := filepath.Join(l.Nodes[1].DataDir(), "runs/1/work"), d.Attempts[1].Displaced
+	local := filepath.Join(l.Nodes[1].DataDir(), "runs/1/work")
+	why := d.Attempts[1].Displaced
 	if !strings.HasPrefix(got, local+"\n") || !strings.Contains(why, local) || !strings.Contains(why, "--data") {
 		t.Errorf("the second attempt printed %q and is reported as %q, want %s", got, why, local)
 	}

@@ -95,7 +95,8 @@ func (c *Store) current() *tls.Certificate {
 		return c.given
 	}
 	c.Logger.Info("loaded the TLS certificate", "file", c.CertFile, "names", cert.Leaf.DNSNames, "ends", cert.Leaf.NotAfter)
-	c.given, c.problem = cert, message.Message{}
+	c.given = cert
+	c.problem = message.Message{}
 	return c.given
 }
 
@@ -155,7 +156,8 @@ func (c *Store) Status() Status {
 	defer c.mu.Unlock()
 	s := Status{File: c.CertFile, Problem: c.problem}
 	if given != nil {
-		s.Names, s.Expires = slices.Clone(given.Leaf.DNSNames), given.Leaf.NotAfter
+		s.Names = slices.Clone(given.Leaf.DNSNames)
+		s.Expires = given.Leaf.NotAfter
 		for _, ip := range given.Leaf.IPAddresses {
 			s.Names = append(s.Names, ip.String())
 		}
@@ -211,7 +213,8 @@ func (c *Store) Trust() string {
 // authorityOf returns the system root of a certificate or, if there is none, the last certificate
 // in its chain.
 func authorityOf(given *tls.Certificate) *x509.Certificate {
-	last, between := given.Leaf, x509.NewCertPool()
+	last := given.Leaf
+	between := x509.NewCertPool()
 	for _, der := range given.Certificate[1:] {
 		if cert, err := x509.ParseCertificate(der); err == nil {
 			between.AddCert(cert)

@@ -42,9 +42,11 @@ func (a *authority) sign(c *x509.Certificate) (*ecdsa.PrivateKey, *x509.Certific
 	if err != nil {
 		a.t.Fatal(err)
 	}
-	parent, signer := a.cert, a.key
+	parent := a.cert
+	signer := a.key
 	if parent == nil {
-		parent, signer = c, key
+		parent = c
+		signer = key
 	}
 	der, err := x509.CreateCertificate(rand.Reader, c, parent, key.Public(), signer)
 	if err != nil {
@@ -110,7 +112,8 @@ func TestCertificateIsReadAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	synctest.Test(t, func(t *testing.T) {
-		a, dir := newAuthority(t), t.TempDir()
+		a := newAuthority(t)
+		dir := t.TempDir()
 		certFile, keyFile := a.write(dir, -time.Hour, 90*24*time.Hour)
 		c := &Store{Own: own, CertFile: certFile, KeyFile: keyFile, Logger: fixture.Quiet()}
 		shown := func(name string) *x509.Certificate {

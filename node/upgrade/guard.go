@@ -201,7 +201,8 @@ const maxExits = 3
 func (g *guard) awaitNode(ctx context.Context, before int) message.Message {
 	limit, cancel := context.WithTimeout(ctx, g.patience)
 	defer cancel()
-	began, fewest := time.Now(), math.MaxInt
+	began := time.Now()
+	fewest := math.MaxInt
 	for !g.ready(limit, before) {
 		if n, known := g.Service.restarts(limit); known {
 			fewest = min(fewest, n)

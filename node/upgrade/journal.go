@@ -32,7 +32,8 @@ func reasonIn(journal string) string {
 		said, begins := strings.CutPrefix(line, "cvlab: ")
 		switch {
 		case begins:
-			own, inOwn = said, true
+			own = said
+			inOwn = true
 		case inOwn && !strings.HasPrefix(line, "time=") && !strings.Contains(line, ".service"):
 			own += "\n" + line
 		default:

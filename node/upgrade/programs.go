@@ -124,7 +124,8 @@ func (p *Programs) try(ctx context.Context, file, sum string) (api.Program, erro
 	if now := p.member.State().View().Version(); got.Oldest > now || got.Newest < now {
 		return got, message.Err("upgrade.states", "oldest", got.Oldest, "newest", got.Newest, "now", now)
 	}
-	got.SHA256, got.Node = sum, p.member.ID()
+	got.SHA256 = sum
+	got.Node = p.member.ID()
 	return got, nil
 }
 
@@ -184,7 +185,8 @@ func (p *Programs) do(ctx context.Context, q programOrder) (api.ProgramOf, error
 	if err != nil {
 		return of, err
 	}
-	of.Prepared, of.PreparedFile = &got, p.file(got.SHA256)
+	of.Prepared = &got
+	of.PreparedFile = p.file(got.SHA256)
 	if !q.Replace || of.SHA256 == got.SHA256 {
 		return of, nil
 	}

@@ -91,9 +91,11 @@ func lastUpgrade(dataDir, runs string) (*api.Upgraded, error) {
 				return nil, err
 			}
 			if r.State == api.UpgradeBegun {
-				r.State, r.Reason = api.UpgradeFailed, message.New("upgrade.broke_off")
+				r.State = api.UpgradeFailed
+				r.Reason = message.New("upgrade.broke_off")
 				if runs == r.SHA256 {
-					r.State, r.Reason = api.UpgradeDone, message.Message{}
+					r.State = api.UpgradeDone
+					r.Reason = message.Message{}
 				}
 			}
 		}
@@ -128,7 +130,8 @@ func (p *Programs) replace(of api.ProgramOf, program api.Program) (api.ProgramOf
 		return of, err
 	}
 	if err := startGuard(p.dataDir, held); err != nil {
-		r.State, r.Reason = api.UpgradeFailed, message.New("upgrade.failed", "why", err)
+		r.State = api.UpgradeFailed
+		r.Reason = message.New("upgrade.failed", "why", err)
 		return of, errors.Join(err, r.write(p.dataDir))
 	}
 	p.logger.Info("replacing this node's binary; systemd will restart the node", "version", program.Version, "sha256", program.SHA256)

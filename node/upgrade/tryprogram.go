@@ -98,7 +98,9 @@ func askVersion(ctx context.Context, file string) ([]byte, error) {
 		var out capped
 		cmd := exec.CommandContext(ctx, file, "version", "--json")
 		cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=/nonexistent"}
-		cmd.Dir, cmd.Stdout, cmd.WaitDelay = "/", &out, time.Second
+		cmd.Dir = "/"
+		cmd.Stdout = &out
+		cmd.WaitDelay = time.Second
 		err := cmd.Run()
 		if errors.Is(err, unix.ETXTBSY) && ctx.Err() == nil {
 			// Another child of this process was just forked and holds the file open until it calls

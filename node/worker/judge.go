@@ -26,7 +26,8 @@ func (t *task) afterRequest(x executor.Exit) executor.Exit {
 	case x.Reason != supervisor.ReasonStopped || how != supervisor.LeftOnRequest():
 		return x
 	}
-	x.Reason, x.Message = supervisor.ReasonStopped, message.New("job.preempted_checkpoint", "why", t.why, "checkpoint", how).Encode()
+	x.Reason = supervisor.ReasonStopped
+	x.Message = message.New("job.preempted_checkpoint", "why", t.why, "checkpoint", how).Encode()
 	return x
 }
 
@@ -70,7 +71,8 @@ func (w *Worker) orShortage(ctx context.Context, token fsm.Token, x executor.Exi
 	}
 	if o.Class == fsm.ClassGPUOOM && x.Reason == supervisor.ReasonExited && w.o.Crowding != nil {
 		if why := w.o.Crowding(ctx, a.On(w.o.Cluster.ID()).GPUs, x.StartedAt, x.EndedAt); !why.IsZero() {
-			o.Class, o.Message = fsm.ClassNeighbor, why
+			o.Class = fsm.ClassNeighbor
+			o.Message = why
 			return o
 		}
 	}
@@ -100,7 +102,8 @@ func (w *Worker) orStall(ctx context.Context, token fsm.Token, tail []byte, o ou
 			w.logger.InfoContext(ctx, "could not report a stall", "token", token.String(), "error", err)
 		}
 	}
-	o.Class, o.Follows = fsm.ClassStalled, false
+	o.Class = fsm.ClassStalled
+	o.Follows = false
 	o.Message = message.New("stall.collective_timeout", "experiment", a.Experiment, "attempt", a.Number)
 	return o
 }

@@ -78,7 +78,8 @@ func (p *pauser) follow(ctx context.Context, token fsm.Token, t *task) {
 				p.logger.InfoContext(ctx, "pause requested; waiting for a checkpoint", "token", token.String(), "for", a.Pause.For)
 				wait = &pauseWait{request: a.Pause.Made, since: p.mark(a)}
 			}
-			changed, poll = nil, time.After(p.serve(ctx, a, t, wait))
+			changed = nil
+			poll = time.After(p.serve(ctx, a, t, wait))
 		}
 		select {
 		case <-ctx.Done():
@@ -113,7 +114,8 @@ func (p *pauser) serve(ctx context.Context, a *fsm.Attempt, t *task, w *pauseWai
 	r, err := p.replica.Propose(limited, &fsm.ConfirmPause{Token: a.Token, Node: p.replica.ID()})
 	if err != nil || r.Refused() {
 		p.logger.InfoContext(ctx, "pause not confirmed; the attempt continues", "token", a.Token.String(), "why", r.Message, "error", err)
-		w.since, w.found = p.mark(a), time.Time{}
+		w.since = p.mark(a)
+		w.found = time.Time{}
 		return time.Second
 	}
 	p.logger.InfoContext(ctx, "pause confirmed", "token", a.Token.String(), "checkpoint", saved.Path)
@@ -132,7 +134,8 @@ func (p *pauser) ready(a *fsm.Attempt, w *pauseWait) bool {
 	if w.found.IsZero() {
 		w.found = time.Now()
 	}
-	saved, waited := p.savedBy(a), time.Since(w.found)
+	saved := p.savedBy(a)
+	waited := time.Since(w.found)
 	if follows { // most other ranks write nothing, but some write their own shards
 		return written || (!saved.Saving && (saved.Written.Before(a.StartedAt) || waited >= shardWait))
 	}

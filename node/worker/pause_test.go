@@ -120,7 +120,10 @@ func TestPause(t *testing.T) {
 		},
 		"kills at once if the checkpoint has no quiet snapshot": func(t *testing.T, p *pausing) {
 			p.request()
-			p.change(func() { p.saved, p.machine.grace = saves.Saved{Path: "last.pt", Written: time.Now()}, time.Hour })
+			p.change(func() {
+				p.saved = saves.Saved{Path: "last.pt", Written: time.Now()}
+				p.machine.grace = time.Hour
+			})
 			p.after(time.Second)
 			if p.wantPaused(); p.machine.grace != 0 {
 				t.Errorf("a grace period of %s", p.machine.grace)

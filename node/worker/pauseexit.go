@@ -52,7 +52,8 @@ func (w *Worker) afterPause(ctx context.Context, token fsm.Token, t *task, x exe
 	case !w.wentOn(ctx, a, t.asked, x):
 		return x, true
 	}
-	x.Reason, x.Message = supervisor.ReasonExited, ""
+	x.Reason = supervisor.ReasonExited
+	x.Message = ""
 	return x, false
 }
 

@@ -24,7 +24,8 @@ func (w *Worker) watchRanks(ctx context.Context, token fsm.Token, t *task) {
 		if backoff.Sleep(ctx, min(max(time.Since(began)/100, minHoldPoll), maxHoldPoll)) != nil {
 			return
 		}
-		a, held := w.replica.View().Attempt(token), resumehook.Held(dir)
+		a := w.replica.View().Attempt(token)
+		held := resumehook.Held(dir)
 		if a == nil || len(held) == 0 {
 			continue
 		}

@@ -109,7 +109,8 @@ func (rp *reporter) maskedOutput(token fsm.Token, from func(size int64) int64) [
 		return nil
 	}
 	// Only in-place masking with a margin finds secrets that cross either end of the text.
-	offset, margin := from(info.Size()), int64(masks.All.Reach())
+	offset := from(info.Size())
+	margin := int64(masks.All.Reach())
 	before := min(offset, margin)
 	text := make([]byte, before+outcome.TailSize+margin)
 	n, _ := f.ReadAt(text, offset-before)
@@ -126,7 +127,8 @@ func shortenStars(original, starred []byte) []byte {
 		n := len(starred[i:]) - len(bytes.TrimLeft(starred[i:], "*"))
 		switch {
 		case n == 0:
-			out, n = append(out, starred[i]), 1
+			out = append(out, starred[i])
+			n = 1
 		case bytes.Equal(original[i:i+n], starred[i:i+n]): // asterisks that the program printed
 			out = append(out, starred[i:i+n]...)
 		default:

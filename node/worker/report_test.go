@@ -76,7 +76,8 @@ func TestTailFailsClosed(t *testing.T) {
 					l.member.lag()
 				}
 				s := command()
-				s.Env, s.Interactive = map[string]string{"API_KEY": key}, c.interactive
+				s.Env = map[string]string{"API_KEY": key}
+				s.Interactive = c.interactive
 				o := l.member.assign(s)
 				l.orders <- o
 				synctest.Wait()

@@ -86,7 +86,8 @@ func (t *task) requestPreempt(why message.Message) {
 // requestPause stops an attempt that already has its checkpoint.
 func (t *task) requestPause(why message.Message) {
 	t.preemptOnce.Do(func() {
-		t.why, t.pauses = why, true
+		t.why = why
+		t.pauses = true
 		close(t.preempt)
 	})
 }
@@ -230,5 +231,10 @@ func (ts *taskTable) begun(token fsm.Token) {
 // awaitOthers marks a part of a gang as waiting for rank 0 until done is called.
 func (ts *taskTable) awaitOthers(token fsm.Token) (done func()) {
 	ts.noteBeginning(token, func(b *beginning) { b.others = true })
-	return func() { ts.noteBeginning(token, func(b *beginning) { b.others, b.gotOn = false, time.Now() }) }
+	return func() {
+		ts.noteBeginning(token, func(b *beginning) {
+			b.others = false
+			b.gotOn = time.Now()
+		})
+	}
 }

@@ -28,7 +28,8 @@ func (s *stopper) followLimit(ctx context.Context, token fsm.Token) {
 				sent = c.Made
 			default:
 				s.logger.InfoContext(ctx, "supervisor unreachable; retrying", "token", token.String(), "error", err)
-				changed, again = nil, time.After(time.Second)
+				changed = nil
+				again = time.After(time.Second)
 			}
 		}
 		select {

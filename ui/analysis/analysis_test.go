@@ -31,12 +31,16 @@ func grid(result func(point) float64, axes ...axis) []Trial {
 	}
 	trials := make([]Trial, n)
 	for i := range trials {
-		p, rest := point{}, i
+		p := point{}
+		rest := i
 		for _, a := range axes {
-			p[a.key], rest = a.values[rest%len(a.values)], rest/len(a.values)
+			p[a.key] = a.values[rest%len(a.values)]
+			rest = rest / len(a.values)
 			trials[i].Settings = append(trials[i].Settings, number(a.key, p[a.key]))
 		}
-		trials[i].ID, trials[i].Value, trials[i].Outcome = uint64(i+1), result(p), Completed
+		trials[i].ID = uint64(i + 1)
+		trials[i].Value = result(p)
+		trials[i].Outcome = Completed
 		if math.IsNaN(trials[i].Value) {
 			trials[i].Outcome = Diverged
 		}
@@ -165,7 +169,9 @@ func TestDivergedRunsCountAgainstTheirSettings(t *testing.T) {
 
 func TestUnfinishedRunsAreInNoMean(t *testing.T) {
 	trials := grid(func(p point) float64 { return p["seed"] }, axis{"seed", []float64{1, 2, 30, 40, 50}})
-	trials[2].Outcome, trials[3].Outcome, trials[4].Outcome = Stopped, Open, LeftOut
+	trials[2].Outcome = Stopped
+	trials[3].Outcome = Open
+	trials[4].Outcome = LeftOut
 	if g := analyze(trials).Groups[0]; g.Mean != 1.5 || g.Best != 2 || g.Outcomes != (api.Outcomes{Completed: 2, Stopped: 1, Open: 1, LeftOut: 1, Interrupted: 1}) {
 		t.Errorf("the group is %+v", g)
 	}
@@ -180,7 +186,8 @@ func search(seed uint64, best float64) []Trial {
 		lr := math.Pow(10, -5+4*random.Float64())
 		x := Trial{ID: uint64(i + 1), Outcome: Completed, Value: peak(lr, best) + 0.003*random.NormFloat64(), Settings: []fsm.Param{number("lr", lr), number("dropout", random.Float64()/2)}}
 		if x.Value < 0.8 {
-			x.Outcome, x.Value = Stopped, x.Value-0.1
+			x.Outcome = Stopped
+			x.Value = x.Value - 0.1
 		}
 		trials[i] = x
 	}
@@ -190,7 +197,8 @@ func search(seed uint64, best float64) []Trial {
 func TestSearchWithContinuousValues(t *testing.T) {
 	for seed := range uint64(20) {
 		a := analyze(search(seed, 0.003))
-		lr, key := a.Effects[0], a.Next.Keys[0]
+		lr := a.Effects[0]
+		key := a.Next.Keys[0]
 		if lr.Key != "lr" || lr.Verdict != matters || !lr.Log || len(lr.Levels) != maxBins || lr.Levels[0].To == nil || lr.Levels[0].Outcomes.Stopped == 0 {
 			t.Fatalf("seed %d: the first effect is %+v", seed, lr)
 		}
@@ -212,7 +220,9 @@ func TestUncertaintyIsHonest(t *testing.T) {
 	noisy := func(p point) float64 { return p["a"] + random.NormFloat64() }
 	many := axis{"seed", make([]float64, 1000)}
 	truth := effect(t, analyze(grid(noisy, shape[0], shape[1], many)), "a").Share
-	alarms, covered, found := 0, 0, 0
+	alarms := 0
+	covered := 0
+	found := 0
 	for range tries {
 		a := analyze(grid(noisy, shape...))
 		if effect(t, a, "b").Verdict == matters {

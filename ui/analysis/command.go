@@ -38,7 +38,8 @@ func WithCommand(settings []fsm.Param, words []string) (all []fsm.Param, options
 		}
 		if !joined && i+1 < len(words) && isValue(words[i+1]) {
 			i++
-			text, joined = words[i], true
+			text = words[i]
+			joined = true
 		}
 		if strings.ReplaceAll(strings.Replace(text, "...}", "}", 1), "-", "_") == "{"+strings.ReplaceAll(key, "-", "_")+"}" {
 			continue

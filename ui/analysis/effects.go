@@ -63,7 +63,10 @@ func (t *Table) effects(r *api.Ranking) ([]api.Effect, *float64) {
 		out[i] = api.Effect{Key: f.key, With: api.NonNil(f.with), Verdict: unknown, Log: logarithmic(f.numbers()), Levels: t.levelsOf(f)}
 		if shares != nil {
 			s := shares[i]
-			out[i].Share, out[i].Low, out[i].High, out[i].Verdict = rounded(s.share), rounded(s.low), rounded(s.high), f.verdict(s)
+			out[i].Share = rounded(s.share)
+			out[i].Low = rounded(s.low)
+			out[i].High = rounded(s.high)
+			out[i].Verdict = f.verdict(s)
 		}
 	}
 	// A large share that may be noise does not outrank a smaller one that is not.
@@ -95,7 +98,8 @@ func (f *factor) verdict(s interval) string {
 // Ties get their mean rank.
 func (t *Table) ranks(ranked []int, r *api.Ranking) []float64 {
 	compare := func(a, b int) int {
-		x, y := t.trials[ranked[a]].Value, t.trials[ranked[b]].Value
+		x := t.trials[ranked[a]].Value
+		y := t.trials[ranked[b]].Value
 		if t.trials[ranked[a]].Outcome == Diverged {
 			x = math.NaN()
 		}
@@ -162,7 +166,9 @@ func factorOf(c *column, ranked []int) *factor {
 	present := len(ranked) - counts[0]
 	// Randomly sampled numbers rarely repeat, and a level with one trial explains only that trial.
 	f.binned = c.numbers() != nil && (distinct > maxLevels || (distinct > 5 && 2*distinct > present))
-	bins, seen, lastBin := min(max(present/6, 2), maxBins), 0, -1
+	bins := min(max(present/6, 2), maxBins)
+	seen := 0
+	lastBin := -1
 	for v, n := range counts {
 		if n == 0 {
 			continue

@@ -23,11 +23,13 @@ func (t *Table) groups(r *api.Ranking) []*group {
 		g := &group{members: members, best: absent}
 		for _, i := range members {
 			if x := t.trials[i]; x.Outcome == Completed && (g.best == absent || Better(r, x.runValue(), t.trials[g.best].runValue())) {
-				g.best, g.Best = i, x.ID
+				g.best = i
+				g.Best = x.ID
 			}
 		}
 		if g.best != absent {
-			g.Spread, all = spreadOf(t.trials, members), append(all, g)
+			g.Spread = spreadOf(t.trials, members)
+			all = append(all, g)
 		}
 	}
 	slices.SortStableFunc(all, func(a, b *group) int {

@@ -90,7 +90,8 @@ func (l line) nearGridPoint(at int, alone bool) (values []float64, edge string) 
 				values = append(values, l.towards(best, l.tried[n], share))
 			}
 		} else if beyond := l.beyond(best, l.tried[at-side]); len(beyond) > 0 {
-			values, edge = append(values, beyond...), edgeName(side)
+			values = append(values, beyond...)
+			edge = edgeName(side)
 		}
 	}
 	values = slices.DeleteFunc(l.tidied(values, best), func(v float64) bool { return v != best && slices.Contains(l.tried, v) })
@@ -116,9 +117,11 @@ func (l line) inRegion(best, low, high float64, alone bool) (values []float64, e
 	var beyond []float64
 	switch {
 	case best <= l.between(first, last, 0.05):
-		beyond, edge = l.beyond(first, l.between(first, last, 0.15)), edgeName(-1)
+		beyond = l.beyond(first, l.between(first, last, 0.15))
+		edge = edgeName(-1)
 	case best >= l.between(first, last, 0.95):
-		beyond, edge = l.beyond(last, l.between(first, last, 0.85)), edgeName(1)
+		beyond = l.beyond(last, l.between(first, last, 0.85))
+		edge = edgeName(1)
 	}
 	switch {
 	case len(beyond) > 0 && beyond[0] < best:
@@ -126,9 +129,11 @@ func (l line) inRegion(best, low, high float64, alone bool) (values []float64, e
 	case len(beyond) > 0:
 		values = append(beyond, l.between(best, low, 0.5))
 	case alone:
-		values, edge = []float64{low, l.between(best, low, 0.5), l.between(best, high, 0.5), high}, ""
+		values = []float64{low, l.between(best, low, 0.5), l.between(best, high, 0.5), high}
+		edge = ""
 	default:
-		values, edge = []float64{l.between(best, low, 0.5), l.between(best, high, 0.5)}, ""
+		values = []float64{l.between(best, low, 0.5), l.between(best, high, 0.5)}
+		edge = ""
 	}
 	return l.tidied(values, l.tidy(best, 2)), edge
 }
@@ -157,7 +162,8 @@ func (l line) beyond(last, inner float64) (values []float64) {
 		if l.integer && l.tried[0] > 0 {
 			v = max(v, 1)
 		}
-		values, before = append(values, v), v
+		values = append(values, v)
+		before = v
 	}
 	return values
 }

@@ -88,7 +88,8 @@ func (m *model) shares(squares []float64, residual float64) []float64 {
 func estimate(ranks []float64, factors []*factor) ([]interval, float64) {
 	m := &model{factors: factors, freedom: float64(len(ranks) - 1)}
 	for _, f := range factors {
-		m.counts, m.freedom = append(m.counts, f.counts()), m.freedom-float64(f.levels-1)
+		m.counts = append(m.counts, f.counts())
+		m.freedom = m.freedom - float64(f.levels-1)
 	}
 	if len(factors) == 0 || m.freedom < minFreedom || slices.Min(ranks) == slices.Max(ranks) {
 		return nil, 0
@@ -97,7 +98,8 @@ func estimate(ranks []float64, factors []*factor) ([]interval, float64) {
 	squares, effects := m.fit(residuals)
 	found := m.shares(squares, sumOfSquares(residuals))
 	again, byChance := m.resample(residuals, effects, found)
-	out, left := make([]interval, len(factors)), 1.0
+	out := make([]interval, len(factors))
+	left := 1.0
 	for j := range factors {
 		slices.Sort(again[j])
 		n := len(again[j])
@@ -112,7 +114,8 @@ func estimate(ranks []float64, factors []*factor) ([]interval, float64) {
 		if !s.significant {
 			s.low = 0
 		}
-		out[j], left = s, left-s.share
+		out[j] = s
+		left = left - s.share
 	}
 	return out, clamp(left)
 }
@@ -126,7 +129,8 @@ func (m *model) resample(residuals []float64, effects [][]float64, found []float
 	residual := sumOfSquares(residuals)
 	// Residuals understate the noise; the fit absorbs some.
 	widen := math.Sqrt(float64(n) / m.freedom)
-	fitted, total := make([]float64, n), residual
+	fitted := make([]float64, n)
+	total := residual
 	for j, f := range m.factors {
 		for i, level := range f.level {
 			fitted[i] += effects[j][level]

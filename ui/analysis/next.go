@@ -145,7 +145,8 @@ func (t *Table) around(c *column, best *group, groups []*group, alone bool) api.
 	low, high := tried[max(at-1, 0)], tried[min(at+1, len(tried)-1)]
 	for _, g := range groups[:min(len(groups), max(3, len(groups)/5))] {
 		if i := c.at[g.best]; i != absent {
-			low, high = min(low, tried[i]), max(high, tried[i])
+			low = min(low, tried[i])
+			high = max(high, tried[i])
 		}
 	}
 	key.Around = line.tidy(key.Around, 2)

@@ -29,7 +29,8 @@ func partition(members []int, columns ...*column) [][]int {
 		}
 		at, known := index[string(id)]
 		if !known {
-			at, groups = len(groups), append(groups, nil)
+			at = len(groups)
+			groups = append(groups, nil)
 			index[string(id)] = at
 		}
 		groups[at] = append(groups[at], i)
@@ -84,7 +85,8 @@ func (c *column) varies(groups [][]int) bool {
 func SpreadOf(values []float64) api.Spread {
 	trials, members := make([]Trial, len(values)), make([]int, len(values))
 	for i, v := range values {
-		trials[i], members[i] = Trial{Outcome: Completed, Value: v}, i
+		trials[i] = Trial{Outcome: Completed, Value: v}
+		members[i] = i
 	}
 	return spreadOf(trials, members)
 }

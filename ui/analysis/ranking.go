@@ -18,7 +18,8 @@ func Reported(experiments []*fsm.Experiment) map[string]int {
 	for _, e := range Trainings(experiments) {
 		if e.Results != nil {
 			for i := range e.Results.Metrics {
-				m, n := &e.Results.Metrics[i], 0
+				m := &e.Results.Metrics[i]
+				n := 0
 				if m.Measured() {
 					n = 1
 				}
@@ -76,7 +77,8 @@ func RankingFor(experiments []*fsm.Experiment, ofProject *api.Ranking) *api.Rank
 	if applies && !ofProject.Guessed {
 		return ofProject
 	}
-	guess, names := GuessRanking(experiments), slices.Collect(maps.Keys(Reported(experiments)))
+	guess := GuessRanking(experiments)
+	names := slices.Collect(maps.Keys(Reported(experiments)))
 	validates := func(r *api.Ranking) bool {
 		return r != nil && metricname.SplitOf(metricname.Match(r.Metric, names), names) == metricname.SplitValidation
 	}
@@ -172,7 +174,8 @@ func Best(experiments []*fsm.Experiment, r *api.Ranking) (best *fsm.Experiment, 
 	value = math.NaN()
 	for _, e := range experiments {
 		if v := Value(e, r); Better(r, v, value) {
-			best, value = e, v
+			best = e
+			value = v
 		}
 	}
 	return best, value

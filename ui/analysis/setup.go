@@ -56,7 +56,8 @@ func (t *Table) mixtures(verdict string, groups ...[]int) (all []mixture) {
 			if found != verdict || pair[0] == pair[1] {
 				continue
 			}
-			a, b := t.trials[members[pair[0]]].ID, t.trials[members[pair[1]]].ID
+			a := t.trials[members[pair[0]]].ID
+			b := t.trials[members[pair[1]]].ID
 			if n := len(all); n == 0 || all[n-1].a != a || all[n-1].b != b {
 				all = append(all, mixture{a: a, b: b})
 			}

@@ -70,13 +70,15 @@ func NewTable(trials []Trial) *Table {
 			c := byKey[p.Key]
 			if c == nil {
 				c = &collected{column: column{key: p.Key}, index: map[string]int{}}
-				byKey[p.Key], all = c, append(all, c)
+				byKey[p.Key] = c
+				all = append(all, c)
 			}
 			at, known := c.index[string(p.Value)]
 			if !known {
 				v := valueOf(p.Value)
 				if at, known = c.index[string(v.json)]; !known {
-					at, c.values = len(c.values), append(c.values, v)
+					at = len(c.values)
+					c.values = append(c.values, v)
 				}
 				c.index[string(p.Value)], c.index[string(v.json)] = at, at
 			}
@@ -168,7 +170,8 @@ func (t *Table) Analyze(r *api.Ranking, notes ...message.Message) api.Analysis {
 	for _, g := range groups[:min(len(groups), maxGroups)] {
 		g.Settings = settingsIn(t.withRole(roleSetting), g.members[0])
 		averaged := slices.DeleteFunc(slices.Clone(g.members), func(i int) bool { return t.trials[i].Outcome != Completed })
-		g.Mixed, g.Interrupted = t.Mixed(averaged), t.Interrupted(averaged)
+		g.Mixed = t.Mixed(averaged)
+		g.Interrupted = t.Interrupted(averaged)
 		a.Groups = append(a.Groups, g.SeedGroup)
 	}
 	a.Tied = len(groups) > 1 && tied(groups[0].Spread, groups[1].Spread)

@@ -115,7 +115,9 @@ func TestErrorRates(t *testing.T) {
 				}
 				return verdicts
 			}
-			none, small, large := percent(0), percent(3), percent(30)
+			none := percent(0)
+			small := percent(3)
+			large := percent(30)
 			row += fmt.Sprintf(" | %.0f / %.0f / %.0f", none[matters], 100-small[matters], 100-large[matters])
 			missesLarge := c.diverging == 0 && large[matters] < 90
 			missesSmall := seeds == 5 && small[matters] < 80

@@ -164,7 +164,8 @@ func (a Availability) Text(now time.Time) string {
 		default:
 			amount += " GPUs"
 		}
-		parts, last = append(parts, amount+" "+when), when
+		parts = append(parts, amount+" "+when)
+		last = when
 	}
 	return strings.Join(parts, ", ")
 }
@@ -180,10 +181,12 @@ func (f *Fits) StartText(now time.Time) string {
 // Headline returns the first line of an explanation, such as "All 16 GPUs busy · 2nd in line ·
 // about 14:20 (13:50–15:30)".
 func (x *Explanation) Headline(now time.Time) string {
-	parts, prefix := []string{x.Sentence}, ""
+	parts := []string{x.Sentence}
+	prefix := ""
 	switch {
 	case x.Paused != nil:
-		parts[0], prefix = x.Paused.Reason, "continues "
+		parts[0] = x.Paused.Reason
+		prefix = "continues "
 	case x.Summary != "":
 		parts[0] = strings.ToUpper(x.Summary[:1]) + x.Summary[1:]
 	}

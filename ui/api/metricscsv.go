@@ -41,7 +41,8 @@ func (m Metrics) WriteCSV(w io.Writer) error {
 		row[0] = exact(step)
 		for i, list := range left {
 			if len(list) > 0 && cmp.Compare(m.Series[i].Steps[list[0]], step) == 0 {
-				row[i+1], left[i] = cmp.Or(exact(m.Series[i].Values[list[0]]), "nan"), list[1:]
+				row[i+1] = cmp.Or(exact(m.Series[i].Values[list[0]]), "nan")
+				left[i] = list[1:]
 			}
 		}
 		_ = out.Write(row)

@@ -27,7 +27,8 @@ func PeerAddress(text string) (string, error) {
 	host = host[strings.LastIndexByte(host, '@')+1:] // drop an ssh-style user@ prefix
 	port := UsualMesh
 	if h, p, err := net.SplitHostPort(host); err == nil {
-		host, port = h, p
+		host = h
+		port = p
 	}
 	host = strings.Trim(host, "[]")
 	_, noAddress := netip.ParseAddr(host)

@@ -44,7 +44,8 @@ var errLarge = errors.New("the response is too large: request less data")
 // RoundTrip implements http.RoundTripper.
 func (x inside) RoundTrip(r *http.Request) (*http.Response, error) {
 	asked := r.Clone(r.Context())
-	asked.RequestURI, asked.RemoteAddr = r.URL.RequestURI(), x.from
+	asked.RequestURI = r.URL.RequestURI()
+	asked.RemoteAddr = x.from
 	if asked.Body == nil {
 		asked.Body = http.NoBody
 	}
@@ -74,7 +75,8 @@ func (a *answer) Header() http.Header { return a.header }
 // WriteHeader implements http.ResponseWriter.
 func (a *answer) WriteHeader(status int) {
 	if !a.wrote {
-		a.status, a.wrote = status, true
+		a.status = status
+		a.wrote = true
 	}
 }
 

@@ -51,7 +51,8 @@ func (t tools) output(ctx context.Context, in outputInput) (string, error) {
 	if in.Find != "" {
 		what = fmt.Sprintf("%d lines match; the last matches", len(kept))
 	}
-	shown, size := len(kept), 0
+	shown := len(kept)
+	size := 0
 	for shown > 0 && len(kept)-shown < lines && size+len(kept[shown-1]) <= maxText {
 		shown--
 		size += len(kept[shown])
@@ -182,7 +183,8 @@ func (t tools) file(ctx context.Context, in fileInput) (string, error) {
 	end := max(in.From, 0) + int64(len(part))
 	// Cut in the middle of a character.
 	for cut := 0; end < size && cut < utf8.UTFMax && !utf8.Valid(part); cut++ {
-		part, end = part[:len(part)-1], end-1
+		part = part[:len(part)-1]
+		end = end - 1
 	}
 	if !utf8.Valid(part) || strings.ContainsRune(string(part), 0) {
 		return "", fmt.Errorf("%s is not UTF-8 text (%d bytes). The user can download it with: cvlab get %d %s", phrase(in.Path), size, in.ID, phrase(in.Path))

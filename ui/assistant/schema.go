@@ -21,7 +21,8 @@ func portableSchemas(next mcp.MethodHandler) mcp.MethodHandler {
 			return result, err
 		}
 		for i, original := range list.Tools {
-			tool, schema := *original, map[string]any{}
+			tool := *original
+			schema := map[string]any{}
 			data, err := json.Marshal(tool.InputSchema)
 			if err == nil {
 				err = json.Unmarshal(data, &schema)
@@ -30,7 +31,8 @@ func portableSchemas(next mcp.MethodHandler) mcp.MethodHandler {
 				return nil, fmt.Errorf("convert the schema of %s: %w", tool.Name, err)
 			}
 			simplify(schema)
-			tool.InputSchema, list.Tools[i] = schema, &tool
+			tool.InputSchema = schema
+			list.Tools[i] = &tool
 		}
 		return list, nil
 	}

@@ -139,7 +139,8 @@ func (l *lab) openFirefox() *tab {
 	x.must(f.call(ctx, "session.new", object{"capabilities": object{}}, nil))
 	x.must(f.call(ctx, "session.subscribe", object{"events": []string{"log.entryAdded"}}, nil))
 	x.must(f.call(ctx, "browsingContext.getTree", object{}, &tree))
-	f.context, x.firefox = tree.Contexts[0].Context, f
+	f.context = tree.Contexts[0].Context
+	x.firefox = f
 	x.must(f.call(ctx, "browsingContext.setViewport", object{"context": f.context, "viewport": object{"width": 1280, "height": 900}}, nil))
 	x.must(f.navigate(ctx, l.url+"/login")) // starts a content process
 	return x

@@ -85,7 +85,8 @@ func TestDatasetsPage(t *testing.T) {
 		nodes = append(nodes, machine(fmt.Sprint("gpu-", i+1), "NVIDIA GeForce RTX 4090", 1, 24*gib))
 	}
 	l := newLab(t, nodes...)
-	name, tree := fsm.DatasetName{Owner: "minji", Name: "pets"}, petsTree("minji", "a")
+	name := fsm.DatasetName{Owner: "minji", Name: "pets"}
+	tree := petsTree("minji", "a")
 	x := l.openAs("minji", fsm.Member, "/datasets")
 	x.read("No datasets yet")
 
@@ -102,7 +103,9 @@ func TestDatasetsPage(t *testing.T) {
 	x.read("10% 1,200 files, 1 GiB", "[data-scan=running]")
 	l.apply("minji", &fsm.AddDataset{Name: "pets", Node: nodes[0].ID, Path: "/mnt/pets", Tree: tree})
 	l.change(func() {
-		l.scan.State, l.scan.Version, l.scan.Warnings = api.ScanDone, 1, []string{"kaggle.json is not copied"}
+		l.scan.State = api.ScanDone
+		l.scan.Version = 1
+		l.scan.Warnings = []string{"kaggle.json is not copied"}
 	})
 	x.read("kaggle.json is not copied", "[data-scan=done]")
 	x.read("gpu-1 Original /mnt/pets", "[data-holder]")

@@ -98,8 +98,10 @@ func TestOfflineMachineLeavesNoStaleFigures(t *testing.T) {
 	node := l.attempt(id).Node
 	l.change(func() {
 		d := l.devices[node]
-		d.State, d.LastHeard = "lost", new(60.0)
-		l.devices[node], l.Offline[node] = d, true
+		d.State = "lost"
+		d.LastHeard = new(60.0)
+		l.devices[node] = d
+		l.Offline[node] = true
 	})
 	x.read("gpu-2 offline", ".pill[data-health=degraded]")
 	x.read("time left unknown", ".running")

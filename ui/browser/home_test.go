@@ -58,7 +58,9 @@ func night(t *testing.T) *lab {
 		id := l.state.View().FindNode("gpu-2").ID
 		d := l.devices[id]
 		d.GPUs = slices.Clone(d.GPUs)
-		d.GPUs[1].State, d.GPUs[1].MemoryUsed, d.GPUs[1].Processes = "foreign", 23*gib, []api.GPUProcess{{PID: 41213, Name: "python", User: "tom", Memory: 22 * gib}}
+		d.GPUs[1].State = "foreign"
+		d.GPUs[1].MemoryUsed = 23 * gib
+		d.GPUs[1].Processes = []api.GPUProcess{{PID: 41213, Name: "python", User: "tom", Memory: 22 * gib}}
 		l.devices[id] = d
 	})
 
@@ -71,9 +73,12 @@ func night(t *testing.T) *lab {
 	for i, id := range slices.Concat(l.running("cifar"), l.running("vit-small")) {
 		accuracy := 0.8 + float64(i)/100
 		l.reach(id, 0.5, accuracy)
-		token, left := l.state.View().Experiment(id).Token, 4800.0
+		token := l.state.View().Experiment(id).Token
+		left := 4800.0
 		progress := fsm.Results{Metrics: l.state.View().Experiment(id).Results.Metrics}
-		progress.Epoch, progress.Epochs, progress.Fraction = 60, 100, 0.6
+		progress.Epoch = 60
+		progress.Epochs = 100
+		progress.Fraction = 0.6
 		l.apply(l.state.View().Attempt(token).Node, &fsm.Measure{Node: l.state.View().Attempt(token).Node, Runs: []fsm.Measured{{Token: token, Results: progress}}})
 		l.change(func() {
 			l.progress[id] = api.Progress{Epoch: 60, Epochs: 100, Fraction: 0.6, Left: &left}

@@ -130,7 +130,8 @@ func (x *tab) typeLine(line string) {
 		if _, err := chromedp.Call(ctx, input.DispatchKeyEvent, enter); err != nil {
 			return err
 		}
-		enter.Type, enter.Text = input.DispatchKeyEventTypeKeyUp, ""
+		enter.Type = input.DispatchKeyEventTypeKeyUp
+		enter.Text = ""
 		_, err := chromedp.Call(ctx, input.DispatchKeyEvent, enter)
 		return err
 	})

@@ -32,11 +32,17 @@ func (c chartsOf) Metrics(_ context.Context, q curves.MetricsRequest) (curves.Cu
 			if s.Training != q.Training {
 				continue
 			}
-			s.Key, s.Training = strings.TrimPrefix(s.Key, fmt.Sprintf("#%d/", s.Training)), 0
+			s.Key = strings.TrimPrefix(s.Key, fmt.Sprintf("#%d/", s.Training))
+			s.Training = 0
 		}
 		if (len(q.Keys) == 0 || slices.Contains(q.Keys, s.Key)) && (s.File == curves.SystemFile) == q.System {
 			if q.Points == 0 {
-				s.Steps, s.Values, s.Wall, s.Min, s.Max, s.Mean = nil, nil, nil, nil, nil, nil
+				s.Steps = nil
+				s.Values = nil
+				s.Wall = nil
+				s.Min = nil
+				s.Max = nil
+				s.Mean = nil
 			}
 			out = append(out, s)
 		}
@@ -94,7 +100,8 @@ func curve(key string, points int, from, to float64) api.MetricSeries {
 		v := to + (from-to)*math.Exp(-4*x) + (from-to)*0.02*math.Sin(float64(i)*1.7)
 		s.Steps, s.Values = append(s.Steps, api.Number(i)), append(s.Values, api.Number(v))
 	}
-	s.Last, s.LastStep = s.Values[points-1], s.Steps[points-1]
+	s.Last = s.Values[points-1]
+	s.LastStep = s.Steps[points-1]
 	return s
 }
 

@@ -47,11 +47,14 @@ func samples(t *testing.T, dir string, epochs, each, shape int) map[string]writt
 }
 
 func predictions() written {
-	classes, text := []string{"airplane", "bird", "cat", "deer", "dog", "고양이"}, "\ufefflabel;prediction;score\r\n"
+	classes := []string{"airplane", "bird", "cat", "deer", "dog", "고양이"}
+	text := "\ufefflabel;prediction;score\r\n"
 	for i := range 600 {
-		said, score := i%6, 55+i*37%45
+		said := i % 6
+		score := 55 + i*37%45
 		if i%11 == 0 {
-			said, score = (i+1+i%4)%6, 40+i*13%50
+			said = (i + 1 + i%4) % 6
+			score = 40 + i*13%50
 		}
 		text += fmt.Sprintf("%s;%s;0,%d\r\n", classes[i%6], classes[said], score)
 	}
@@ -91,7 +94,10 @@ func TestComparingTheSamplesOfTwoRuns(t *testing.T) {
 	ids := l.submit("minji", vit, spec.Request{})
 	tokens := l.plan()
 	first, second := samples(t, "logs/lr0.001/vis", 5, 3, 0), samples(t, "logs/lr0.0003/vis", 3, 3, 1)
-	l.change(func() { l.files[tokens[0]], l.files[tokens[1]] = first, second })
+	l.change(func() {
+		l.files[tokens[0]] = first
+		l.files[tokens[1]] = second
+	})
 	both := func(x *tab, a, b, image int) {
 		t.Helper()
 		eval[bool](x, `document.querySelector(".side-by-side").scrollIntoView({ block: "nearest" }), true`)
@@ -162,7 +168,8 @@ func TestMediaOfARun(t *testing.T) {
 	l := newLab(t)
 	id, token := running(l, training(3))
 	files := samples(t, "vis", 12, 6, 0)
-	files["eval/preds.csv"], files["eval/voice.wav"] = predictions(), silence()
+	files["eval/preds.csv"] = predictions()
+	files["eval/voice.wav"] = silence()
 	l.change(func() { l.files[token] = files })
 	x := l.open(fmt.Sprintf("/runs/%d?tab=media", id))
 	x.loaded(".tile:first-child img", "vis/epoch12/img_00.png")

@@ -47,7 +47,8 @@ func TestMachineHealthOnEveryPage(t *testing.T) {
 	})
 	t.Run("an offline machine has no readings", func(t *testing.T) {
 		l.report(func(d *api.Device) {
-			d.State, d.LastHeard = "lost", new(400.0)
+			d.State = "lost"
+			d.LastHeard = new(400.0)
 			d.GPUs[3].Processes = []api.GPUProcess{{PID: 41213, Name: "python", User: "jun"}}
 		}, "gpu-2")
 		x.read("gpu-2 offline", ".pill[data-health=degraded]")

@@ -19,10 +19,12 @@ func TestWorkOutsideTheQueueIsShown(t *testing.T) {
 		d := l.devices[node]
 		d.GPUs = slices.Clone(d.GPUs)
 		d.GPUs[0].Processes = []api.GPUProcess{{PID: 7, Name: "python", User: "bob", Memory: 11 * gib}}
-		d.GPUs[1].State, d.GPUs[1].Outside = "foreign", &api.OutsideUse{Users: []string{"cy"}, FreeIn: 420, Guessed: true}
+		d.GPUs[1].State = "foreign"
+		d.GPUs[1].Outside = &api.OutsideUse{Users: []string{"cy"}, FreeIn: 420, Guessed: true}
 		d.GPUs[2].Processes = []api.GPUProcess{{PID: 8, Name: "Xorg", User: "root", Harmless: true}}
 		d.GPUs[3].Processes = []api.GPUProcess{{PID: 9, Name: "python", User: "dee", Memory: 2 * gib}}
-		d.GPUs[3].State, d.GPUs[3].Outside = "foreign", &api.OutsideUse{Users: []string{"dee"}, Guessed: true}
+		d.GPUs[3].State = "foreign"
+		d.GPUs[3].Outside = &api.OutsideUse{Users: []string{"dee"}, Guessed: true}
 		l.devices[node] = d
 	})
 	x := l.open("/")

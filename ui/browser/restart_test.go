@@ -16,7 +16,8 @@ func TestARunThatStartedOver(t *testing.T) {
 	id := l.submit("ana", "project: cifar\ncvlab: {command: python train.py}", spec.Request{})[0]
 	l.plan()
 	l.finish(id, fsm.ClassNodeLost, 0, "")
-	token, node := l.resume(id), l.attempt(id).Node
+	token := l.resume(id)
+	node := l.attempt(id).Node
 	l.apply(node, &fsm.Observe{Token: token, Node: node, Outside: []string{"/home/ana/exp"}})
 	x := l.openAs("ana", fsm.Member, "/queue")
 	x.read("restarted", ".table tbody")

@@ -38,11 +38,13 @@ func fourEndings(t *testing.T) *lab {
 		finish := &fsm.Finish{Token: token, Node: l.Leader, Class: fsm.ClassCompleted, ExitCode: new(0), Results: l.results(token)}
 		for j := range finish.Results.Metrics {
 			if m := &finish.Results.Metrics[j]; i == 2 && m.Name == "val_loss" {
-				m.Last, m.Diverged = fsm.Real(math.NaN()), new(2.0)
+				m.Last = fsm.Real(math.NaN())
+				m.Diverged = new(2.0)
 			}
 		}
 		if i == 3 {
-			finish.Class, finish.ExitCode = fsm.ClassUserError, new(1)
+			finish.Class = fsm.ClassUserError
+			finish.ExitCode = new(1)
 		}
 		l.apply("machinery", finish)
 	}
@@ -212,9 +214,11 @@ func TestDefaultChartRangeHidesNoRun(t *testing.T) {
 	l := newLab(t, machine("gpu-1", "RTX 4090", 6, 24*gib))
 	l.submit("minji", "project: paper\nwidth: [1, 2, 3, 4, 5, 6]\ncvlab: {command: train}\n", spec.Request{})
 	for i, token := range l.plan() {
-		steps, level := 200, 0.9
+		steps := 200
+		level := 0.9
 		if i == 0 {
-			steps, level = 3, 0.1
+			steps = 3
+			level = 0.1
 		}
 		l.measure(token, steps, time.Now(), []string{"val_acc"}, func(_, step int) float64 { return level + float64(step)/1e4 })
 		l.apply("machinery", &fsm.Finish{Token: token, Node: l.Leader, Class: fsm.ClassCompleted, ExitCode: new(0), Results: l.results(token)})

@@ -64,7 +64,8 @@ func (x *tab) processorTime() func() time.Duration {
 			got, err := chromedp.Call(ctx, performance.GetMetrics, cdp.Empty{})
 			for _, m := range got.Metrics {
 				if now := time.Duration(m.Value * float64(time.Second)); m.Name == "ThreadTime" {
-					used, before = now-before, now
+					used = now - before
+					before = now
 				}
 			}
 			return err

@@ -31,7 +31,10 @@ func (*storageOf) Report(_ context.Context, v fsm.View, _ string) api.Storage {
 			State: "ok", Total: 1000 << 30, RunFiles: 120 << 30, Copies: 80 << 30, Datasets: 300 << 30, Environments: 20 << 30, Other: 280 << 30, Free: 200 << 30, Floor: 10 << 30,
 		}}
 		if len(s.Machines) == 0 {
-			m.AtRisk, m.Disk.State, m.Disk.Other, m.Disk.Free = onlyCopy(), "low", 475<<30, 5<<30
+			m.AtRisk = onlyCopy()
+			m.Disk.State = "low"
+			m.Disk.Other = 475 << 30
+			m.Disk.Free = 5 << 30
 			m.Advice = m.Codes.Say("advice", message.New("storage.cause_runs", "floor", "10 GiB"))
 		}
 		s.Machines = append(s.Machines, m)

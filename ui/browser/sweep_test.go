@@ -243,12 +243,16 @@ func TestWhatASearchHasFound(t *testing.T) {
 		"    ranges:\n      lr: {min: 0.00001, max: 0.1, log: true}\n      dropout: {min: 0.0, max: 0.5}\n", spec.Request{})
 	gpu := l.state.View().Node(l.Leader).GPUs[0].UUID
 	for i, id := range ids[:40] {
-		lr, dropout := math.Pow(10, -5+4*math.Mod(0.618034*float64(i+1), 1)), math.Mod(0.41421*float64(i+1), 1)/2
+		lr := math.Pow(10, -5+4*math.Mod(0.618034*float64(i+1), 1))
+		dropout := math.Mod(0.41421*float64(i+1), 1) / 2
 		token := l.apply("planner", &fsm.Assign{Experiment: id, Node: l.Leader, GPUs: []string{gpu}, Point: fsm.Point{lr, dropout}}).Token
 		l.apply("machinery", &fsm.Start{Token: token, Node: l.Leader, BootID: "boot"})
-		floor, steps, class := 0.2+0.1*math.Pow(math.Log10(lr/0.003), 2), 20, fsm.ClassCompleted
+		floor := 0.2 + 0.1*math.Pow(math.Log10(lr/0.003), 2)
+		steps := 20
+		class := fsm.ClassCompleted
 		if floor > 0.45 {
-			steps, class = 5, fsm.ClassCancelled
+			steps = 5
+			class = fsm.ClassCancelled
 			l.apply("machinery", &fsm.ScoreTrial{Token: token, Node: l.Leader, Metric: "val_loss", Goal: fsm.Min, FirstCheck: 5, Checks: []fsm.Check{{Step: 5, Best: 1}}, Stop: message.Plain("behind")})
 		}
 		l.measure(token, steps, time.Now(), []string{"val_loss", "val_acc"}, func(column, step int) float64 {

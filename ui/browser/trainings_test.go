@@ -26,7 +26,8 @@ func (l *lab) seedLoop(model string, scores ...fsm.Real) {
 		s.Training = i + 1
 		l.change(func() { l.series[token] = append(l.series[token], s) })
 	}
-	r.Trainings[3].State, r.Trainings[3].Problem = fsm.TrainingFailed, message.Plain("ValueError")
+	r.Trainings[3].State = fsm.TrainingFailed
+	r.Trainings[3].Problem = message.Plain("ValueError")
 	r.Warning = message.Plain("seed=4: ValueError")
 	node := l.state.View().Attempt(token).Node
 	l.apply("machinery", &fsm.Finish{Token: token, Node: node, Class: fsm.ClassCompleted, ExitCode: new(0), Results: r})

@@ -21,7 +21,8 @@ cvlab:
 func (l *lab) trial(id uint64, accuracy fsm.Real) {
 	v := l.state.View()
 	e := v.Experiment(id)
-	b, node := v.Batch(e.Batch), ""
+	b := v.Batch(e.Batch)
+	node := ""
 	for n := range v.Nodes() {
 		if n.CPUSlots > 0 && !n.NoExec && !n.Draining {
 			node = n.ID
@@ -30,7 +31,8 @@ func (l *lab) trial(id uint64, accuracy fsm.Real) {
 	token := l.apply("leader", &fsm.Assign{Experiment: id, Node: node, Point: search.NewSampler(v, b).Next(e.Ordinal)}).Token
 	l.apply(node, &fsm.Start{Token: token, Node: node, BootID: "boot"})
 	check := fsm.Check{Step: 2, Best: accuracy}
-	stop, class := search.Judge(b.Spec.Search, check, search.Others(v, b, id, 0)), fsm.ClassCompleted
+	stop := search.Judge(b.Spec.Search, check, search.Others(v, b, id, 0))
+	class := fsm.ClassCompleted
 	l.apply(node, &fsm.ScoreTrial{Token: token, Node: node, Metric: "val_acc", Goal: fsm.Max, FirstCheck: 2, Checks: []fsm.Check{check}, Stop: stop})
 	if !stop.IsZero() {
 		class = fsm.ClassCancelled

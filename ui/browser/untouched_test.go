@@ -129,7 +129,8 @@ func TestEveryFormIsSubmitted(t *testing.T) {
 		t.Fatal(err)
 	}
 	call := regexp.MustCompile(`submitUntouched\("(([^"#]+)[^"]*)"`)
-	seen, tested := map[string]bool{}, map[string]int{}
+	seen := map[string]bool{}
+	tested := map[string]int{}
 	for _, name := range tests {
 		text, err := os.ReadFile(name)
 		if err != nil {

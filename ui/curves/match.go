@@ -81,15 +81,19 @@ func (m *matcher) visit(s *metrics.Series, position func(formats.Point) float64,
 
 // locate finds the goal's first best value.
 func (m *matcher) locate(goal fsm.Goal) bool {
-	value, step := m.goal.All.Max, m.goal.All.MaxStep
+	value := m.goal.All.Max
+	step := m.goal.All.MaxStep
 	if goal == fsm.Min {
-		value, step = m.goal.All.Min, m.goal.All.MinStep
+		value = m.goal.All.Min
+		step = m.goal.All.MinStep
 	}
 	found := false
 	count := func(at *place, p formats.Point) {
 		at.count++
 		if !found && p.Step == step && p.Value == value {
-			m.best, at.index, found = p, at.count-1, true
+			m.best = p
+			at.index = at.count - 1
+			found = true
 		}
 	}
 	m.visit(m.goal, stepOf, step, step, func(p formats.Point) { count(&m.atStep, p) })
@@ -97,7 +101,8 @@ func (m *matcher) locate(goal fsm.Goal) bool {
 		found = false
 		m.visit(m.goal, epochOf, m.best.Epoch, m.best.Epoch, func(p formats.Point) { count(&m.inEpoch, p) })
 	}
-	m.previous, m.last = math.Inf(-1), m.end(m.goal)
+	m.previous = math.Inf(-1)
+	m.last = m.end(m.goal)
 	m.visit(m.goal, stepOf, math.Inf(-1), below(step), func(p formats.Point) { m.previous = max(m.previous, p.Step) })
 	return found && m.err == nil
 }
@@ -117,7 +122,8 @@ func (m *matcher) match(s *metrics.Series, split metricname.Split) (formats.Poin
 	// A running value, such as the training loss, is logged at its own interval. Any other value is
 	// the outcome of one evaluation.
 	running := split == metricname.SplitTrain || (split == metricname.SplitUnknown && (metricname.IsLoss(s.Key) || metricname.GuessGoal(s.Key) == ""))
-	end, step := m.end(s), m.best.Step
+	end := m.end(s)
+	step := m.best.Step
 	if !m.sharesSteps(s, end) {
 		epoch := m.best.Epoch
 		if math.IsNaN(epoch) || math.IsNaN(end.Epoch) {
@@ -158,12 +164,14 @@ func (m *matcher) sharesSteps(s *metrics.Series, end formats.Point) bool {
 		return !mixed
 	}
 	if !math.IsNaN(end.Epoch) && !math.IsNaN(m.last.Epoch) {
-		own, other := m.last.Step == m.last.Epoch, end.Step == end.Epoch
+		own := m.last.Step == m.last.Epoch
+		other := end.Step == end.Epoch
 		if own || other {
 			return own && other
 		}
 	}
-	a, b := s.All.To+1, m.goal.All.To+1
+	a := s.All.To + 1
+	b := m.goal.All.To + 1
 	return max(a, b) <= 2*min(a, b)
 }
 
@@ -186,9 +194,11 @@ func (m *matcher) pick(s *metrics.Series, position func(formats.Point) float64, 
 			same = p
 		}
 		if p.Wall <= m.best.Wall && (!hasEarlier || earlier.Wall < m.best.Wall) {
-			earlier, hasEarlier = p, true
+			earlier = p
+			hasEarlier = true
 		}
-		last, n = p, n+1
+		last = p
+		n = n + 1
 	})
 	// The batches below a line such as "Epoch 3 loss=0.5 val_acc=0.9" have its position.
 	trainsOn := s.File == api.OutputFile && hasEarlier && last.Wall > m.best.Wall

@@ -80,7 +80,8 @@ func resolved(q MetricsRequest, read func(MetricsRequest) (Curves, error)) (Curv
 		return got, err
 	}
 	summaries := Everything(q.Attempt)
-	summaries.History, summaries.Training = q.History, q.Training
+	summaries.History = q.History
+	summaries.Training = q.Training
 	all, err := read(summaries)
 	if err != nil {
 		return got, err
@@ -122,5 +123,6 @@ func WithoutGaps(s *api.MetricSeries) {
 		}
 		*list = kept
 	}
-	s.Count, s.Gaps = s.Count-s.Gaps, 0
+	s.Count = s.Count - s.Gaps
+	s.Gaps = 0
 }

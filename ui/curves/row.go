@@ -80,7 +80,8 @@ var (
 // goal. The row of a run that has ended comes from the state, if it is stored there. Any other row
 // is computed from the curves; if that fails for a running experiment, the stored row is returned.
 func Row(ctx context.Context, charts Charts, v fsm.View, e *fsm.Experiment, metric string, goal fsm.Goal) (*ResultRow, error) {
-	stored, a := Stored(e, metric, goal), v.Attempt(e.Token)
+	stored := Stored(e, metric, goal)
+	a := v.Attempt(e.Token)
 	canRead := a != nil && !a.FilesDeleted && charts != nil
 	if !canRead || (stored != nil && !a.Open()) {
 		return stored, nil
@@ -184,7 +185,8 @@ func (r *ResultRow) addFinal(all []api.MetricSeries) {
 		}
 		// Without a step, a final test is at step 0 or in the first row of its own file.
 		if s.LastStep >= goal.LastStep || (s.File != goal.File && s.LastStep <= 1) {
-			r.Values[s.Key], r.Final = float64(s.Last), append(r.Final, s.Key)
+			r.Values[s.Key] = float64(s.Last)
+			r.Final = append(r.Final, s.Key)
 		}
 	}
 }
@@ -271,7 +273,8 @@ func (c *Rows) Fill(ctx context.Context, charts Charts, v fsm.View, list []*fsm.
 	var g errgroup.Group
 	g.SetLimit(filledAtOnce)
 	for i, e := range list {
-		key, known := rowKey{e.Token, e.TrainingNumber, Goal{metric, goal}}, false
+		key := rowKey{e.Token, e.TrainingNumber, Goal{metric, goal}}
+		known := false
 		found[i] = Stored(e, metric, goal)
 		if found[i] != nil {
 			continue
@@ -311,7 +314,8 @@ func (c *Rows) put(key rowKey, x cachedRow) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.known == nil || c.values >= maxCachedValues {
-		c.known, c.values = map[rowKey]cachedRow{}, 0
+		c.known = map[rowKey]cachedRow{}
+		c.values = 0
 	}
 	c.known[key] = x
 	c.values++

@@ -22,7 +22,8 @@ func ReadSeries(run *metrics.Run, q MetricsRequest) (Curves, error) {
 		if err != nil {
 			return Curves{}, fmt.Errorf("read series: %w", err)
 		}
-		all, out.Attempts = h.Series, h.Attempts
+		all = h.Series
+		out.Attempts = h.Attempts
 		if h.Printed {
 			out.AddNote(message.New("metrics.files_lack_earlier"))
 		}
@@ -110,7 +111,13 @@ func SumSeries(s *metrics.Series) api.MetricSeries {
 
 // draw converts buckets to the arrays of a chart.
 func draw(s *api.MetricSeries, buckets []metrics.Bucket, smoothed bool) {
-	s.Steps, s.Values, s.Wall, s.Min, s.Max, s.Mean, s.Smooth = nil, nil, nil, nil, nil, nil, nil
+	s.Steps = nil
+	s.Values = nil
+	s.Wall = nil
+	s.Min = nil
+	s.Max = nil
+	s.Mean = nil
+	s.Smooth = nil
 	timed, grouped := false, false
 	for i := range buckets {
 		timed = timed || !math.IsNaN(buckets[i].Wall)
@@ -124,7 +131,9 @@ func draw(s *api.MetricSeries, buckets []metrics.Bucket, smoothed bool) {
 			s.Wall = append(s.Wall, api.Number(b.Wall))
 		}
 		if grouped {
-			s.Min, s.Max, s.Mean = append(s.Min, api.Number(b.Min)), append(s.Max, api.Number(b.Max)), append(s.Mean, api.Number(b.Mean()))
+			s.Min = append(s.Min, api.Number(b.Min))
+			s.Max = append(s.Max, api.Number(b.Max))
+			s.Mean = append(s.Mean, api.Number(b.Mean()))
 		}
 		if smoothed {
 			s.Smooth = append(s.Smooth, api.Number(b.Smooth))

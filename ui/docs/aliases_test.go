@@ -20,7 +20,8 @@ func TestAliasesLeadSomewhere(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		exists, served := map[string]bool{}, 0
+		exists := map[string]bool{}
+		served := 0
 		for _, c := range manual {
 			for _, p := range c.Pages {
 				exists[p.Topic] = true

@@ -41,7 +41,8 @@ func (b *budget) exhausted() bool { return b.left < 0 }
 // charge deducts steps from the budget and reports whether there were enough.
 func (b *budget) charge(steps, offset int) bool {
 	if !b.exhausted() {
-		b.left, b.offset = b.left-steps, offset
+		b.left = b.left - steps
+		b.offset = offset
 	}
 	return !b.exhausted()
 }
@@ -104,7 +105,8 @@ func (p meteredDefinitions) Transform(n *ast.Paragraph, r text.Reader, pc parser
 		return
 	}
 	start := lines.At(0).Start
-	source, definitions := bytes.TrimSpace(r.Source()[start:lines.At(lines.Len()-1).Stop]), 0
+	source := bytes.TrimSpace(r.Source()[start:lines.At(lines.Len()-1).Stop])
+	definitions := 0
 	if bytes.HasPrefix(source, []byte("[")) {
 		definitions = bytes.Count(source, []byte("]:"))
 	}
@@ -169,7 +171,10 @@ func wordCost(a attempt) int {
 // markupCost returns an upper bound on the input that a call read without consuming it.
 func (b *budget) markupCost(a attempt) int {
 	if b.block != a.parent {
-		b.block, b.brackets, b.delimiters, b.inert = a.parent, b.brackets[:0], b.delimiters[:0], 0
+		b.block = a.parent
+		b.brackets = b.brackets[:0]
+		b.delimiters = b.delimiters[:0]
+		b.inert = 0
 	}
 	switch a.line[0] {
 	case '`':
@@ -217,9 +222,11 @@ func (b *budget) linkCost(a attempt) int {
 	var title []byte
 	switch link := a.result.(type) {
 	case *ast.Link:
-		title, inline = link.Title, inline && link.Reference == nil
+		title = link.Title
+		inline = inline && link.Reference == nil
 	case *ast.Image:
-		title, inline = link.Title, inline && link.Reference == nil
+		title = link.Title
+		inline = inline && link.Reference == nil
 	}
 	switch {
 	case len(a.line) > 1 && a.line[1] == '(' && (a.result == nil || !inline):

@@ -100,11 +100,16 @@ func xmlRune(r rune) rune {
 // costlyLine returns the line at which tables become too large, or 0. The table parser pads short
 // rows with cells, and a budget cannot interrupt it.
 func costlyLine(source string) int {
-	number, columns, cells := 0, 0, 0
-	pipes, ticks, previous := 0, 0, ""
+	number := 0
+	columns := 0
+	cells := 0
+	pipes := 0
+	ticks := 0
+	previous := ""
 	count := func(line string) {
 		if strings.Contains(line, "`") && strings.Contains(line, `\|`) {
-			pipes, ticks = pipes+strings.Count(line, `\|`), ticks+strings.Count(line, "`")
+			pipes = pipes + strings.Count(line, `\|`)
+			ticks = ticks + strings.Count(line, "`")
 		}
 	}
 	for line := range strings.Lines(source) {

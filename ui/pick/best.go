@@ -188,14 +188,16 @@ func (c *Picker) peak(ctx context.Context, e *fsm.Experiment, r *api.Ranking) (*
 	// The state may have the result although the files with it are gone.
 	if stored := curves.Stored(e, r.Metric, fsm.Goal(r.Goal)); stored != nil {
 		if row == nil || (err != nil && row.Goal.Better(stored.Values[stored.Metric], row.Values[row.Metric])) {
-			row, series = stored, nil
+			row = stored
+			series = nil
 		}
 	}
 	if row == nil {
 		return nil, nil
 	}
 	p := peakOf(row, series, e.Attempts)
-	p.explicit, p.final = !r.Guessed, p.final && e.Status == fsm.Completed
+	p.explicit = !r.Guessed
+	p.final = p.final && e.Status == fsm.Completed
 	return p, nil
 }
 
@@ -211,7 +213,8 @@ func peakOf(row *curves.ResultRow, series []api.MetricSeries, attempts int) *pea
 	for _, s := range series {
 		p.final = p.final && float64(s.LastStep) <= p.step
 		if s.File == series[i].File && p.step == p.epoch { // the goal may skip epochs
-			first, last = min(first, float64(s.FirstStep)), max(last, float64(s.LastStep))
+			first = min(first, float64(s.FirstStep))
+			last = max(last, float64(s.LastStep))
 		}
 	}
 	// What the output has before its first epoch does not show how it counts them.
@@ -227,12 +230,16 @@ func peakOf(row *curves.ResultRow, series []api.MetricSeries, attempts int) *pea
 	isConsecutive := int(series[i].Count) > attempts && last-first+1 == float64(series[i].Count)
 	switch {
 	case j >= 0 && !math.IsNaN(p.epoch):
-		p.firstEpoch, p.lastEpoch = math.Ceil(float64(series[j].Least)), float64(series[j].Most)
+		p.firstEpoch = math.Ceil(float64(series[j].Least))
+		p.lastEpoch = float64(series[j].Most)
 	case p.step == p.epoch:
-		p.firstEpoch, p.lastEpoch = first, last
+		p.firstEpoch = first
+		p.lastEpoch = last
 	case math.IsNaN(p.epoch) && first <= 1 && isConsecutive:
 		// Consecutive steps of a validation metric are epochs, as in add_scalar(name, value, epoch).
-		p.epoch, p.firstEpoch, p.lastEpoch = p.step, first, last
+		p.epoch = p.step
+		p.firstEpoch = first
+		p.lastEpoch = last
 	}
 	return p
 }
@@ -256,9 +263,11 @@ func (c *Picker) trainersBest(ctx context.Context, attempts []*fsm.Attempt, file
 		if path.Base(name) != "trainer_state.json" {
 			continue
 		}
-		dir, step := path.Dir(name), math.Inf(1)
+		dir := path.Dir(name)
+		step := math.Inf(1)
 		if n := numberIn(names.number, path.Base(dir)); saves.IsModelDir(dir) && !math.IsNaN(n) {
-			dir, step = path.Dir(dir), n
+			dir = path.Dir(dir)
+			step = n
 		}
 		if step >= newest[dir].step {
 			newest[dir] = state{name, step}

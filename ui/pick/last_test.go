@@ -15,7 +15,8 @@ func TestLastCheckpoint(t *testing.T) {
 		"a/epoch_2.pt b/epoch_2.pt":                                        "",
 		"generator.pt discriminator.pt":                                    "",
 	} {
-		l, names := Listing{}, newCheckpointNames()
+		l := Listing{}
+		names := newCheckpointNames()
 		for name := range strings.FieldsSeq(files) {
 			l[name] = ""
 		}

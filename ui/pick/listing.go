@@ -111,7 +111,8 @@ func (l Listing) Match(pattern string) []string {
 	if err != nil { // too large to be a path
 		return nil
 	}
-	found, dirs := map[string]bool{}, map[string]string{".": ""}
+	found := map[string]bool{}
+	dirs := map[string]string{".": ""}
 	// outermost returns the outermost match among name and its parents, or "".
 	var outermost func(name string) string
 	outermost = func(name string) string {

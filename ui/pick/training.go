@@ -18,13 +18,15 @@ import (
 // Training returns the training of e that a source selects, as a run for Best and Last, with the
 // reasons. It never chooses by score, because the luckiest seed is not the run's result.
 func Training(e *fsm.Experiment, source fsm.EarlierFile) (_ *fsm.Experiment, why []message.Message, _ error) {
-	all, number := e.AsRuns(), source.Training
+	all := e.AsRuns()
+	number := source.Training
 	if len(all) == 1 && number <= 1 {
 		return all[0], nil, nil
 	}
 	var forms []string
 	var selected []*fsm.Experiment
-	source.Experiment, source.BestRun = e.ID, false
+	source.Experiment = e.ID
+	source.BestRun = false
 	for _, run := range all {
 		source.Training = run.TrainingNumber
 		form := spec.SourceOf(source)
@@ -80,7 +82,8 @@ func (c *Picker) begin(ctx context.Context, e *fsm.Experiment) error {
 
 func (c *Picker) peaksRequest(e *fsm.Experiment) curves.MetricsRequest {
 	q := curves.Everything(c.View.Attempt(e.Token))
-	q.Peaks, q.Training = true, e.TrainingNumber
+	q.Peaks = true
+	q.Training = e.TrainingNumber
 	return q
 }
 

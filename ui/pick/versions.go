@@ -34,7 +34,8 @@ func (c *Picker) savedAtPeak(ctx context.Context, e *fsm.Experiment, p *peak) (n
 	if p == nil {
 		return "", 0, nil, nil
 	}
-	names, last := newCheckpointNames(), c.View.Attempt(e.Token)
+	names := newCheckpointNames()
+	last := c.View.Attempt(e.Token)
 	found, trainer, err := c.versionsAt(ctx, e, last, p, names)
 	if err != nil {
 		return "", 0, nil, err
@@ -235,15 +236,18 @@ func (c *Picker) namedAtPeak(ctx context.Context, e *fsm.Experiment, p *peak) (n
 		return "", 0, nil, nil
 	}
 	const late = 2 // seconds by which the time of a value may follow its save
-	at, names := p.times[0], newCheckpointNames()
-	a, since := c.attempt(e, at.Attempt), at.At-late
+	at := p.times[0]
+	names := newCheckpointNames()
+	a := c.attempt(e, at.Attempt)
+	since := at.At - late
 	if a == nil {
 		return "", 0, nil, nil
 	}
 	if at.Window.To > 0 {
 		since = min(since, at.Window.From)
 	}
-	own, written := Listing{}, map[string]runs.File{}
+	own := Listing{}
+	written := map[string]runs.File{}
 	err = own.addSaved(ctx, c.Files, a, func(f runs.File) bool {
 		if !c.own.has(f) {
 			return false

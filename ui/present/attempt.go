@@ -133,7 +133,9 @@ func (s *Presenter) attempt(a *fsm.Attempt) api.Attempt {
 	x.Sentence = x.Codes.Say("sentence", s.Outcome(a))
 	x.Evidence = x.Codes.Say("evidence", a.Evidence)
 	x.Anew = x.Codes.Say("anew", a.Anew)
-	x.Restored, x.Clean, x.Origin = s.restored(a.Restored), x.Codes.Say("clean", a.Clean), x.Codes.Say("origin", s.Origin(a))
+	x.Restored = s.restored(a.Restored)
+	x.Clean = x.Codes.Say("clean", a.Clean)
+	x.Origin = x.Codes.Say("origin", s.Origin(a))
 	x.Outside, x.OutsideGuessed = s.Outside(a)
 	x.SavesOutside = len(a.Outside) > 0
 	x.Takeover = takeover(a.Takeover)

@@ -22,7 +22,9 @@ func DiffRow(key, a, b string) api.DiffValue { return api.DiffValue{Key: key, A:
 // diffOf returns a comparison row whose key, and often its values, are catalog messages.
 func diffOf(key, a, b message.Message) api.DiffValue {
 	var v api.DiffValue
-	v.Key, v.A, v.B = v.Codes.Say("key", key), v.Codes.Say("a", a), v.Codes.Say("b", b)
+	v.Key = v.Codes.Say("key", key)
+	v.A = v.Codes.Say("a", a)
+	v.B = v.Codes.Say("b", b)
 	return v
 }
 

@@ -14,7 +14,8 @@ import (
 func TestConfigsAreCompared(t *testing.T) {
 	v := searched(t)
 	p := New(v)
-	a, b := *v.Experiment(1), *v.Experiment(2)
+	a := *v.Experiment(1)
+	b := *v.Experiment(2)
 	p.batches[a.Batch] = &fsm.Batch{Count: 1, Spec: fsm.Spec{Command: []string{"x"}, Config: "a: 1\nm: {x: 1, y: 2}\nsame: {k: v}\ngone: true\n"}}
 	p.batches[b.Batch] = &fsm.Batch{Count: 1, Spec: fsm.Spec{Command: []string{"x"}, Config: "m: {x: 1, y: 3}\na: '1'\nsame: {k: v}\nnew: {z: null}\n"}}
 	got, err := p.ConfigDiff(&a, &b)

@@ -23,7 +23,8 @@ func (s *Presenter) files(e *fsm.Experiment, x *api.Experiment) {
 		s.expiries = s.View.Expiries()
 	}
 	at, why := s.expiries.Of(e)
-	x.FilesExpireAt, x.FilesKeptFor = api.TimeOrNull(at), why
+	x.FilesExpireAt = api.TimeOrNull(at)
+	x.FilesKeptFor = why
 }
 
 // FilesDeleted returns a message that the files of an experiment, or of one of its earlier

@@ -34,7 +34,8 @@ func (s *Presenter) ifInterrupted(e *fsm.Experiment) *api.IfInterrupted {
 
 // nextAttempt follows the order in which the worker chooses an addition.
 func (s *Presenter) nextAttempt(e *fsm.Experiment, a *fsm.Attempt) (parts []message.Message, needsArguments bool) {
-	own, outlook := s.View.Spec(e), a.Outlook
+	own := s.View.Spec(e)
+	outlook := a.Outlook
 	ancestors := s.View.Ancestors(&fsm.Attempt{Experiment: e.ID, Number: a.Number + 1})
 	itself := slices.IndexFunc(ancestors, (*fsm.Attempt).ResumedByItself)
 	addsNothing := func(why message.Message) []message.Message {

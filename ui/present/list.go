@@ -213,7 +213,8 @@ func page(rows []row, q Query, after *cursor) ([]row, string) {
 // smallest returns the first n rows in sorted order, overwriting rows. For a page of a long list,
 // most rows are compared only once.
 func smallest(rows []row, n int, order func(a, b row) int) []row {
-	kept, cut := rows[:0], false
+	kept := rows[:0]
+	cut := false
 	for _, r := range rows {
 		if cut && order(r, kept[n-1]) > 0 {
 			continue
@@ -221,7 +222,8 @@ func smallest(rows []row, n int, order func(a, b row) int) []row {
 		kept = append(kept, r)
 		if len(kept) == 2*n {
 			slices.SortFunc(kept, order)
-			kept, cut = kept[:n], true
+			kept = kept[:n]
+			cut = true
 		}
 	}
 	slices.SortFunc(kept, order)

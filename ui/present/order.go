@@ -139,7 +139,8 @@ func (s *Presenter) valueKey(of, name string, turned bool) func(*fsm.Experiment)
 	if turned {
 		last = ""
 	}
-	goal, sign := fsm.Goal(of), 1.0
+	goal := fsm.Goal(of)
+	sign := 1.0
 	if of == "best" {
 		goal = fsm.Goal(metricname.GuessGoal(name))
 		if goal == fsm.Max {

@@ -107,7 +107,8 @@ func (s *Presenter) Restart(e *fsm.Experiment) *api.Restart {
 	if a == nil || (!a.Clean.IsZero() && a.Resumed == nil) {
 		return nil
 	}
-	earlier, x := s.View.Predecessor(a), &api.Restart{State: restartState(a)}
+	earlier := s.View.Predecessor(a)
+	x := &api.Restart{State: restartState(a)}
 	x.Doubtful = x.State != api.Resumed || len(a.Caveats) > 0
 	mayHaveSaved := mayHaveSave(a)
 	followsOwn := earlier != nil && earlier.Experiment == e.ID // an original shows its files itself
@@ -128,7 +129,8 @@ func (s *Presenter) Restart(e *fsm.Experiment) *api.Restart {
 		parts = append(parts, message.New("resume.trained_longer"))
 	}
 	if e.Results.IsProvisional() {
-		parts, x.Doubtful = append(parts, message.New("resume.result_provisional")), true
+		parts = append(parts, message.New("resume.result_provisional"))
+		x.Doubtful = true
 	}
 	if e.Results != nil && e.Results.Incomplete {
 		parts = append(parts, message.New("metrics.earlier_gone"))

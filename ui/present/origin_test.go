@@ -14,7 +14,8 @@ import (
 // the commands that then returns.
 func secondAttempt(t *testing.T, then func(fsm.Token) []fsm.Command) (*Presenter, *fsm.Experiment) {
 	t.Helper()
-	state, index := fsm.New(), uint64(0)
+	state := fsm.New()
+	index := uint64(0)
 	do := func(c fsm.Command) fsm.Result {
 		t.Helper()
 		index++

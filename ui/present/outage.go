@@ -32,7 +32,9 @@ func (s *Presenter) outage(e *fsm.Experiment) *api.Outage {
 		x.OfflineAt = new(lost.Blamed().EndedAt)
 	}
 	if next != lost && !next.StartedAt.IsZero() {
-		x.State, x.Nodes, x.RestartedAt = restartState(next), s.nodesOf(next), new(next.StartedAt)
+		x.State = restartState(next)
+		x.Nodes = s.nodesOf(next)
+		x.RestartedAt = new(next.StartedAt)
 	}
 	return x
 }

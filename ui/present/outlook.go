@@ -61,7 +61,9 @@ func AsOf(e *api.Estimate, now time.Time) *api.Estimate {
 		return nil
 	}
 	x := *e
-	x.At, x.Earliest, x.Latest = *notBefore(&e.At, now), notBefore(e.Earliest, now), notBefore(e.Latest, now)
+	x.At = *notBefore(&e.At, now)
+	x.Earliest = notBefore(e.Earliest, now)
+	x.Latest = notBefore(e.Latest, now)
 	x.Seconds = x.At.Sub(now).Seconds()
 	return &x
 }
@@ -87,7 +89,8 @@ func spans(v fsm.View, byGPU map[string][]sched.Span) map[string][]api.Span {
 		for _, s := range line {
 			x := api.Span{Experiment: s.Experiment, User: s.User, Running: s.Running, From: s.From, To: api.TimeOrNull(s.To), Basis: string(s.Basis), Paused: s.Paused, Pauses: s.Pauses}
 			if e := v.Experiment(s.Experiment); s.Running {
-				x.Overrun, x.Pauses = s.End.Overrun, s.Pauses || v.Attempt(e.Token).Pause != nil
+				x.Overrun = s.End.Overrun
+				x.Pauses = s.Pauses || v.Attempt(e.Token).Pause != nil
 			} else {
 				x.Paused = x.Paused || e.IsPaused()
 			}

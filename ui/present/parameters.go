@@ -34,7 +34,8 @@ func (s *Presenter) swept(e *fsm.Experiment) []fsm.Param {
 
 // parameters adds what an experiment's program received to its details.
 func (s *Presenter) parameters(e *fsm.Experiment, d *api.Detail) {
-	asked, got := s.Spec(e), spec.DecodeReceived(e.Received)
+	asked := s.Spec(e)
+	got := spec.DecodeReceived(e.Received)
 	if asked.NeedsKit() {
 		return
 	}
@@ -240,7 +241,8 @@ func (c *columns) of(p spec.Parameter) string {
 // addVarying adds the defaults that differ between runs, except incidental ones and those that
 // follow from the choice of a Hydra group.
 func (c *columns) addVarying(received []spec.Received) {
-	first, settled := map[string][]byte{}, map[string]bool{}
+	first := map[string][]byte{}
+	settled := map[string]bool{}
 	for _, got := range received {
 		for _, p := range got.Parameters {
 			value, seen := first[p.Key]

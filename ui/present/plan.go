@@ -15,7 +15,9 @@ import (
 func Explanation(in sched.Input, id uint64) (api.Explanation, sched.Explanation) {
 	w := sched.Why(in, id)
 	x := api.Explanation{ID: id, Status: w.Status, Blocking: w.Blocking, Line: w.Line, StartsBy: api.TimeOrNull(w.StartsBy)}
-	x.Sentence, x.Start, x.Summary = x.Codes.Say("sentence", w.Sentence), x.Codes.Say("start", w.Start), x.Codes.Say("summary", w.Summary)
+	x.Sentence = x.Codes.Say("sentence", w.Sentence)
+	x.Start = x.Codes.Say("start", w.Start)
+	x.Summary = x.Codes.Say("summary", w.Summary)
 	x.Hints, x.Waited = x.Codes.SayAll("hints", w.Hints), x.Codes.SayAll("waited", w.Waited)
 	if w.Copying != nil {
 		x.Transfer = new(transfer(*w.Copying))
@@ -47,7 +49,8 @@ func explainTime(x *api.Explanation, e *sched.Estimate, now time.Time) *api.Esti
 	case e.Known():
 		return estimate(*e, now)
 	default:
-		x.NoEstimate, x.Overrun = x.Codes.Say("no_estimate", e.Basis), e.Overrun
+		x.NoEstimate = x.Codes.Say("no_estimate", e.Basis)
+		x.Overrun = e.Overrun
 	}
 	return nil
 }
@@ -69,7 +72,8 @@ func IsStalled(reason message.Message) bool { return sched.DelayOf(reason) == sc
 
 func transfer(c sched.Copying) api.Transfer {
 	t := api.Transfer{Nodes: c.Nodes, TransferProgress: api.NewTransferProgress(c.Done, c.Total, c.Rate)}
-	t.What, t.Left = t.Codes.Say("what", c.What), new(c.Left.Seconds())
+	t.What = t.Codes.Say("what", c.What)
+	t.Left = new(c.Left.Seconds())
 	return t
 }
 

@@ -85,7 +85,8 @@ func (s *Presenter) batch(id uint64) *fsm.Batch {
 		b = &fsm.Batch{ID: id, Count: 1}
 		if stored := s.View.Batch(id); stored != nil {
 			*b = *stored
-			b.Spec.Axes, b.Spec.Search = spec.HiddenAxes(b.Spec.Axes), spec.HiddenSearch(b.Spec.Search)
+			b.Spec.Axes = spec.HiddenAxes(b.Spec.Axes)
+			b.Spec.Search = spec.HiddenSearch(b.Spec.Search)
 		}
 		s.batches[id] = b
 	}
@@ -152,7 +153,8 @@ func (s *Presenter) Experiment(e *fsm.Experiment) api.Experiment {
 	}
 	s.SetConditions(&x, e, Live{})
 	device := b.For(e).Spec.Device
-	x.Pauses, x.GPUCount = e.Pauses, device.Count*max(1, device.Nodes)
+	x.Pauses = e.Pauses
+	x.GPUCount = device.Count * max(1, device.Nodes)
 	x.Continues = s.continues(e)
 	if e.Status == fsm.Failed {
 		x.ErrorLine = x.Message
@@ -170,7 +172,10 @@ func (s *Presenter) Experiment(e *fsm.Experiment) api.Experiment {
 		x.Codes.Set("reason", e.Message)
 	}
 	if a := s.ranIn(e); a != nil {
-		x.Node, x.NodeID, x.Nodes, x.GPUs = s.NodeName(a.Node), a.Node, s.nodesOf(a), gpusOf(a)
+		x.Node = s.NodeName(a.Node)
+		x.NodeID = a.Node
+		x.Nodes = s.nodesOf(a)
+		x.GPUs = gpusOf(a)
 	}
 	if n := b.Spec.Epochs; n > 0 && e.Status == fsm.Completed {
 		x.Progress = &api.Progress{Epoch: n, Epochs: n, Fraction: 1}
@@ -195,7 +200,8 @@ func NotPlanned() message.Message { return message.New("api.not_planned") }
 func (s *Presenter) Detail(e *fsm.Experiment) api.Detail {
 	asked := s.Spec(e)
 	d := api.Detail{Experiment: s.Experiment(e), WorkDir: e.WorkDir, Like: asked.Like, Tail: tailOf(e, asked), Config: asked.Config, Spec: Spec(asked), Attempts: []api.Attempt{}, Checkpoints: s.Checkpoints(e.ID)}
-	d.Resumable, d.NewerDatasets = s.resumable(e), s.newerDatasets(e)
+	d.Resumable = s.resumable(e)
+	d.NewerDatasets = s.newerDatasets(e)
 	d.IfInterrupted = s.ifInterrupted(e)
 	d.Trainings = s.trainings(e)
 	s.parameters(e, &d)

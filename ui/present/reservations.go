@@ -25,7 +25,8 @@ func Reservation(v fsm.View, r *fsm.Reservation, now time.Time, ends map[uint64]
 	for _, node := range r.Nodes {
 		for a := range v.Open(node) {
 			e := v.Experiment(a.Experiment)
-			limit, end := time.Duration(a.LimitLeft(v.Spec(e).TimeLimit)), AsOf(ends[e.ID], now)
+			limit := time.Duration(a.LimitLeft(v.Spec(e).TimeLimit))
+			end := AsOf(ends[e.ID], now)
 			switch {
 			case r.IsFor(e.User), limit > 0 && !cmp.Or(a.StartedAt, now).Add(limit).After(r.From):
 			case end.Known() && end.Latest != nil && end.Latest.Before(r.From):

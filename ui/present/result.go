@@ -138,8 +138,11 @@ func Result(e *fsm.Experiment, by *api.Ranking, row *curves.ResultRow) *api.Resu
 	case reached.Diverged:
 	case row != nil:
 		// The curves of a running experiment are ahead of the state.
-		x.Ranking.Metric, x.Value = row.Metric, api.Number(row.Values[row.Metric])
-		x.Step, x.Epoch, x.Final = api.Number(row.Step), api.Number(row.Epoch), row.Final
+		x.Ranking.Metric = row.Metric
+		x.Value = api.Number(row.Values[row.Metric])
+		x.Step = api.Number(row.Step)
+		x.Epoch = api.Number(row.Epoch)
+		x.Final = row.Final
 		if from := row.Source; from.File != "" {
 			x.Source = &api.ResultSource{Attempt: from.Attempt, File: from.File, Line: from.Line}
 		}
@@ -149,7 +152,8 @@ func Result(e *fsm.Experiment, by *api.Ranking, row *curves.ResultRow) *api.Resu
 	case math.IsNaN(reached.Value):
 		return nil
 	default:
-		x.Values[reached.Metric], x.Partial = x.Value, true
+		x.Values[reached.Metric] = x.Value
+		x.Partial = true
 	}
 	return x
 }

@@ -67,11 +67,14 @@ func parseSearch(text, caller string, now clock) ([]term, error) {
 // are dropped, because comparisons ignore quotes.
 func searchWords(text string) []string {
 	var words []string
-	word, quoted, some := strings.Builder{}, false, false
+	word := strings.Builder{}
+	quoted := false
+	some := false
 	for _, r := range strings.ReplaceAll(text, `\"`, "") {
 		switch {
 		case r == '"':
-			quoted, some = !quoted, true
+			quoted = !quoted
+			some = true
 		case !quoted && unicode.IsSpace(r):
 			if some {
 				words = append(words, word.String())
@@ -103,8 +106,11 @@ func parseTerm(word string) term {
 		if !is || value == "" {
 			continue
 		}
-		t.field, t.sign, t.text = strings.ToLower(word[:i]), sign, strings.ToLower(value)
-		t.key, t.number = word[:i], number(value)
+		t.field = strings.ToLower(word[:i])
+		t.sign = sign
+		t.text = strings.ToLower(value)
+		t.key = word[:i]
+		t.number = number(value)
 		return t
 	}
 	return t
@@ -197,9 +203,11 @@ func (s *Presenter) compares(e *fsm.Experiment, t term) bool {
 			return t.sign == "!="
 		}
 	}
-	of, name := "metrics", t.field
+	of := "metrics"
+	name := t.field
 	if first, rest, is := strings.Cut(t.field, "."); is && (first == "min" || first == "max" || first == "metrics") {
-		of, name = first, rest
+		of = first
+		name = rest
 	}
 	// A filter, unlike a goal, matches if any of the metrics that end in the name does.
 	named := e.Results.Named(name)

@@ -27,7 +27,8 @@ type searches struct {
 // searched returns a view with eight experiments that differ in every searchable field.
 func searched(t *testing.T) fsm.View {
 	t.Helper()
-	state, index := fsm.New(), uint64(0)
+	state := fsm.New()
+	index := uint64(0)
 	at := time.Date(2026, 3, 1, 9, 0, 0, 0, time.UTC)
 	do := func(by string, c fsm.Command) fsm.Result {
 		t.Helper()
@@ -61,7 +62,8 @@ func searched(t *testing.T) fsm.View {
 	finish(first, fsm.ClassCompleted, "", fsm.Metric{Name: "loss", Last: 0.5, Min: 0.25, Max: 2})
 	failed := submit("ana", fsm.Spec{Project: "cats", Name: "second"})
 	finish(failed, fsm.ClassUserError, "ValueError: bad lr", fsm.Metric{Name: "loss", Last: fsm.Real(math.NaN()), Min: 0.1, Max: 3})
-	notes, tags := "warm-up as in the paper", []string{"Baseline"}
+	notes := "warm-up as in the paper"
+	tags := []string{"Baseline"}
 	do("ana", &fsm.Annotate{Experiments: []uint64{failed}, Notes: &notes, Tags: &tags})
 
 	gang := submit("bob", fsm.Spec{Project: "dogs", Name: "wide", Device: fsm.Device{Kind: fsm.DeviceGPU, Count: 1, Nodes: 2}})

@@ -51,7 +51,8 @@ func (s *Presenter) requeued(e *fsm.Experiment) message.Message {
 }
 
 func (s *Presenter) resumable(e *fsm.Experiment) api.Resumable {
-	b, r := s.batch(e.Batch), s.View.Resumable(e)
+	b := s.batch(e.Batch)
+	r := s.View.Resumable(e)
 	x := api.Resumable{Value: r.OK(), Option: api.Auto}
 	switch e.ResumableOption(&b.Spec) {
 	case fsm.ResumableYes:

@@ -61,7 +61,8 @@ func (s *Presenter) foundTrainings(e *fsm.Experiment, terms []term) []*fsm.Exper
 	}
 	return slices.DeleteFunc(e.AsRuns(), func(run *fsm.Experiment) bool {
 		searched := *run
-		searched.Status, searched.Class = e.Status, e.Class // status:failed finds no run that has completed
+		searched.Status = e.Status
+		searched.Class = e.Class // status:failed finds no run that has completed
 		return !s.found(&searched, terms)
 	})
 }

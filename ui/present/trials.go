@@ -44,7 +44,10 @@ func (s *Presenter) SearchOf(trial *fsm.Experiment) *api.Search {
 	}
 	x.Sweep = b.ID
 	r := s.View.SearchRanking(b)
-	x.Metric, x.Goal, x.Guessed, x.Fallback = r.Metric, r.Goal, r.Guessed || r.Metric == "", r.Fallback
+	x.Metric = r.Metric
+	x.Goal = r.Goal
+	x.Guessed = r.Guessed || r.Metric == ""
+	x.Fallback = r.Fallback
 	if r.Fallback && b.Spec.Search.Stop != "" {
 		x.Warning = x.Codes.Say("warning", message.New("ranking.search_fallback", "metric", r.Metric, "project", trial.Project))
 	}
@@ -57,7 +60,8 @@ func (s *Presenter) SearchOf(trial *fsm.Experiment) *api.Search {
 			x.Diverged++
 		}
 		if score := e.Score(x.Metric, x.Goal); x.Goal.Better(score, bestScore) {
-			best, bestScore = e, score
+			best = e
+			bestScore = score
 		}
 		if e.Status == fsm.Completed {
 			completed = e

@@ -81,7 +81,8 @@ func daysOf(text string, now time.Time) (first, last fsm.Day, good bool) {
 func Usage(v fsm.View, q UsageQuery, now time.Time) api.UsageAnswer {
 	type key struct{ month, day, user, project string }
 	periods := map[fsm.Day]key{}
-	sums, total := map[key]fsm.Used{}, fsm.Used{}
+	sums := map[key]fsm.Used{}
+	total := fsm.Used{}
 	rowOf := func(k fsm.UsageKey) key {
 		of, known := periods[k.Day]
 		if !known {

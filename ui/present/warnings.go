@@ -58,7 +58,8 @@ func isLoopback(address string) bool {
 // UsualKit returns the cvlab-kit code version that most nodes have, breaking ties in lexical order.
 // It returns "" if no node has reported one.
 func UsualKit(v fsm.View) string {
-	count, usual := map[string]int{}, ""
+	count := map[string]int{}
+	usual := ""
 	for n := range v.Nodes() {
 		if n.KitCode == "" || n.NoExec {
 			continue

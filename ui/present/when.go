@@ -69,16 +69,25 @@ func (c clock) period(text string) (period, bool) {
 	if m == nil {
 		return period{}, false
 	}
-	day, clock, seconds, fraction, zone := m[1], m[2], m[3], m[4], m[5]
-	layout, value, in := time.DateOnly, day, c.zone
+	day := m[1]
+	clock := m[2]
+	seconds := m[3]
+	fraction := m[4]
+	zone := m[5]
+	layout := time.DateOnly
+	value := day
+	in := c.zone
 	if clock != "" {
-		layout, value = layout+"T15:04", value+"T"+clock
+		layout = layout + "T15:04"
+		value = value + "T" + clock
 	}
 	if seconds != "" {
-		layout, value = layout+":05", value+seconds+fraction
+		layout = layout + ":05"
+		value = value + seconds + fraction
 	}
 	if zone != "" {
-		layout, value = layout+"Z07:00", value+strings.Replace(strings.ToUpper(zone), " ", "+", 1)
+		layout = layout + "Z07:00"
+		value = value + strings.Replace(strings.ToUpper(zone), " ", "+", 1)
 	}
 	from, err := time.ParseInLocation(layout, value, in)
 	switch {
@@ -97,7 +106,8 @@ func (c clock) period(text string) (period, bool) {
 // holds compares a time with a period. ">" includes the period itself, because users who search for
 // ended>2026-12-19 expect to see that day.
 func (p *period) holds(sign string, at time.Time) bool {
-	began, over := !at.Before(p.from), !at.Before(p.to)
+	began := !at.Before(p.from)
+	over := !at.Before(p.to)
 	switch sign {
 	case "<":
 		return !began

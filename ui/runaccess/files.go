@@ -42,7 +42,9 @@ func (f Files) List(ctx context.Context, run runs.Ref, after string, limit int) 
 		if err != nil {
 			return runs.Page{}, err
 		}
-		page.Next, page.Source, page.Omitted = more.Next, more.Source, max(page.Omitted, more.Omitted)
+		page.Next = more.Next
+		page.Source = more.Source
+		page.Omitted = max(page.Omitted, more.Omitted)
 		for _, dir := range more.Environments {
 			if g.check(dir) == nil && !slices.Contains(page.Environments, dir) {
 				page.Environments = append(page.Environments, dir)
@@ -113,7 +115,8 @@ func (f Files) Open(ctx context.Context, run runs.Ref, name string) (*runs.Reade
 	if masked.mask.Reach() == 0 {
 		return file, nil
 	}
-	masked.from, masked.size = file.Content, file.Size
+	masked.from = file.Content
+	masked.size = file.Size
 	return &runs.Reader{File: file.File, Version: file.Version, Content: masked}, nil
 }
 
@@ -256,7 +259,8 @@ func (f Files) outputRange(ctx context.Context, run runs.Ref, gap outlog.Gap, fr
 		if len(c.Data) == 0 || c.Gap.To > gap.To {
 			return nil, runs.ErrChanged
 		}
-		data, from = append(data, c.Data...), from+int64(len(c.Data))
+		data = append(data, c.Data...)
+		from = from + int64(len(c.Data))
 	}
 	return data, nil
 }

@@ -134,11 +134,17 @@ func (f Files) grant(experiment uint64) (*grant, error) {
 	case f.admin:
 		g.output = m.All
 	case f.kind == sharedReader: // a secret lost in a restore must not hide the curves
-		g.names, g.output, g.text, g.binary = m.Credentials, m.Credentials, m.Credentials, m.Credentials
+		g.names = m.Credentials
+		g.output = m.Credentials
+		g.text = m.Credentials
+		g.binary = m.Credentials
 	case err != nil:
 		return nil, err
 	default:
-		g.names, g.output, g.text, g.binary = m.Credentials, m.All, m.All, m.Credentials
+		g.names = m.Credentials
+		g.output = m.All
+		g.text = m.All
+		g.binary = m.Credentials
 	}
 	return g, nil
 }

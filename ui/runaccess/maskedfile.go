@@ -47,7 +47,8 @@ func (m *maskedFile) Read(p []byte) (n int, err error) {
 		}
 	}
 	n = copy(p, m.ahead)
-	m.offset, m.ahead = m.offset+int64(n), m.ahead[n:]
+	m.offset = m.offset + int64(n)
+	m.ahead = m.ahead[n:]
 	return n, nil
 }
 
@@ -62,7 +63,8 @@ func (m *maskedFile) Seek(offset int64, whence int) (int64, error) {
 	if offset < 0 {
 		return 0, errOffset
 	}
-	m.offset, m.ahead = offset, nil
+	m.offset = offset
+	m.ahead = nil
 	return offset, nil
 }
 
@@ -74,7 +76,8 @@ func (m *maskedFile) read(at, n int64) ([]byte, error) {
 	if at >= m.size {
 		return nil, io.EOF
 	}
-	end, reach := min(m.size, at+n), int64(m.mask.Reach())
+	end := min(m.size, at+n)
+	reach := int64(m.mask.Reach())
 	from := max(0, at-reach)
 	text := make([]byte, min(m.size, end+reach)-from)
 	if err := readAt(m.from, text, from); err != nil {

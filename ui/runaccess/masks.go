@@ -66,8 +66,10 @@ func (c *MaskCache) Of(v fsm.View, e *fsm.Experiment) (Masks, error) {
 		return m, nil
 	}
 	if c.byValues == nil || c.stored != stored || c.size > maxCachedBytes || len(c.bySubmission) >= maxCachedSubmissions {
-		c.stored, c.size = stored, 0
-		c.bySubmission, c.byValues = map[uint64]Masks{}, map[[sha256.Size]byte]credential.Mask{}
+		c.stored = stored
+		c.size = 0
+		c.bySubmission = map[uint64]Masks{}
+		c.byValues = map[[sha256.Size]byte]credential.Mask{}
 	}
 	credentials, others, lost, err := c.values(v, e)
 	m := Masks{Credentials: c.mask(credentials), All: c.mask(slices.Concat(credentials, others)), lost: lost}
@@ -81,7 +83,8 @@ func (c *MaskCache) Of(v fsm.View, e *fsm.Experiment) (Masks, error) {
 // values collects the secrets of an experiment and of the owner's earlier runs that it copies files
 // from, directly or indirectly, because those files arrive unmasked.
 func (c *MaskCache) values(v fsm.View, e *fsm.Experiment) (credentials, others []string, lost []*fsm.Secret, err error) {
-	seen, projects := map[uint64]bool{e.Batch: true}, map[string]bool{}
+	seen := map[uint64]bool{e.Batch: true}
+	projects := map[string]bool{}
 	for queue := []*fsm.Experiment{e}; len(queue) > 0; queue = queue[1:] {
 		s := v.Spec(queue[0])
 		keys, rest := spec.SecretValues(s)
@@ -111,7 +114,8 @@ func (c *MaskCache) values(v fsm.View, e *fsm.Experiment) (credentials, others [
 		}
 		for _, id := range sources {
 			if source := v.Experiment(id); source != nil && source.User == e.User && !seen[source.Batch] {
-				seen[source.Batch], queue = true, append(queue, source)
+				seen[source.Batch] = true
+				queue = append(queue, source)
 			}
 		}
 	}
@@ -124,7 +128,8 @@ func (c *MaskCache) mask(values []string) credential.Mask {
 	m, ok := c.byValues[key]
 	if !ok {
 		m = credential.NewMask(values)
-		c.byValues[key], c.size = m, c.size+m.Size()
+		c.byValues[key] = m
+		c.size = c.size + m.Size()
 	}
 	return m
 }

@@ -76,7 +76,8 @@ func newLab(t testing.TB) *lab {
 
 // setState replaces the cluster with one that commits to state.
 func (l *lab) setState(state *fsm.State) {
-	l.Cluster, l.state = servertest.NewCluster("vision", nodeA, state), state
+	l.Cluster = servertest.NewCluster("vision", nodeA, state)
+	l.state = state
 }
 
 // restart replaces the server with one whose options are those of the lab, modified by change.

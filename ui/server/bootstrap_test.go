@@ -23,7 +23,8 @@ import (
 // directory, and the binary is a script that prints how it was called.
 func TestJoinLine(t *testing.T) {
 	needs.Program(t, "curl", "curl")
-	l, dir := newLab(t), t.TempDir()
+	l := newLab(t)
+	dir := t.TempDir()
 	write := func(name, text string) {
 		t.Helper()
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o755); err != nil {
@@ -52,7 +53,8 @@ func TestJoinLine(t *testing.T) {
 	fetch, run, _ := strings.Cut(token.Install, " | ")
 	shell := func(command, stdin string) (string, error) {
 		cmd := exec.Command("sh", "-c", command)
-		cmd.Env, cmd.Stdin = []string{"PATH=" + dir + ":" + os.Getenv("PATH"), "TMPDIR=" + dir}, strings.NewReader(stdin)
+		cmd.Env = []string{"PATH=" + dir + ":" + os.Getenv("PATH"), "TMPDIR=" + dir}
+		cmd.Stdin = strings.NewReader(stdin)
 		out, err := cmd.CombinedOutput()
 		return string(out), err
 	}

@@ -72,7 +72,8 @@ func TestARequestedDatasetEndsTheGuessing(t *testing.T) {
 		`{"command":["train","/data"],"datasets":["small"]}`:     "[data/small /data/small]",
 		`{"command":["train","/data/big"],"datasets":["small"]}`: "[data/small /data/big]",
 	} {
-		added, v := decoded[api.Added](t, l.ask("POST", "/api/queue/add", tokenAna, body)), l.state.View()
+		added := decoded[api.Added](t, l.ask("POST", "/api/queue/add", tokenAna, body))
+		v := l.state.View()
 		var paths []string
 		for _, in := range v.Spec(v.Experiment(added.Experiments[0].ID)).Inputs {
 			paths = append(paths, in.Path)

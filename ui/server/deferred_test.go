@@ -20,7 +20,8 @@ func (l *lab) chooseUntil(id uint64) *fsm.Experiment {
 	defer cancel()
 	chooser.Go(func() { _ = l.srv.ChooseFiles(ctx, 1) })
 	for {
-		changed, v := l.state.Changed(), l.state.View()
+		changed := l.state.Changed()
+		v := l.state.View()
 		if e := v.Experiment(id); e.Status.Ended() || !v.Spec(e).DefersFiles() {
 			return e
 		}

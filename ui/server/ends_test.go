@@ -98,7 +98,9 @@ func TestEventsOfSomeTopics(t *testing.T) {
 		within(t, "hello", func() bool { return e.has(api.TopicHello) })
 		return e
 	}
-	ended, cats, mine := hear("topic=ended"), hear("project=cats"), hear("user=me&topic=experiment,ended")
+	ended := hear("topic=ended")
+	cats := hear("project=cats")
+	mine := hear("user=me&topic=experiment,ended")
 	for _, x := range []struct{ user, project string }{{"bob", "cats"}, {"ana", "dogs"}, {"bob", "dogs"}} {
 		l.finish(l.start(l.submit(x.user, fsm.Spec{Project: x.project})), fsm.ClassCompleted, 0)
 	}

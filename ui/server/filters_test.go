@@ -60,14 +60,16 @@ func TestEveryCellFindsItsRow(t *testing.T) {
 		`"it's"`, `"a=b<c"`, `"ViT-B/16"`, `"고양이"`, `[1,2]`, `["a b","c"]`, `"a\\b"`,
 	}
 	for seed := range uint64(4) {
-		l, random := newLab(t), rand.New(rand.NewPCG(seed, 0))
+		l := newLab(t)
+		random := rand.New(rand.NewPCG(seed, 0))
 		pick := func(list ...string) string { return list[random.IntN(len(list))] }
 		for range 20 {
 			s := fsm.Spec{Command: []string{"python", pick("train.py", "main.py")}}
 			s.Config = "model: {depth: " + pick(values...) + "}\n"
 			var received strings.Builder
 			for _, key := range []string{"lr", "head.lr", "weight_decay", "T", "t", "val_acc"} {
-				value, dashed := pick(values...), "--"+strings.ReplaceAll(key, "_", "-")
+				value := pick(values...)
+				dashed := "--" + strings.ReplaceAll(key, "_", "-")
 				if random.IntN(2) == 0 {
 					s.Command = append(s.Command, pick(dashed, "--"+key, dashed+"-alias"), strings.Trim(pick(value, "5"), `"`))
 				}

@@ -86,7 +86,8 @@ func decoded[T any](t testing.TB, w *httptest.ResponseRecorder) T {
 // within polls a condition until it holds or a deadline passes.
 func within(t testing.TB, what string, ok func() bool) {
 	t.Helper()
-	deadline, tick := time.After(30*time.Second), time.NewTicker(time.Millisecond)
+	deadline := time.After(30 * time.Second)
+	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
 	for !ok() {
 		select {

@@ -46,7 +46,8 @@ func (f runsOf) List(_ context.Context, run runs.Ref, cursor string, limit int) 
 			break
 		}
 		if why, missing := dir[name].Sys.(error); missing {
-			page.Missing, page.Lost = append(page.Missing, runs.File{Path: name}), errors.Is(why, runs.ErrLost)
+			page.Missing = append(page.Missing, runs.File{Path: name})
+			page.Lost = errors.Is(why, runs.ErrLost)
 			continue
 		}
 		page.Files = append(page.Files, runs.File{Path: name, Size: int64(len(dir[name].Data)), Modified: dir[name].ModTime})
@@ -86,7 +87,8 @@ func (f runsOf) Sum(ctx context.Context, run runs.Ref, path string, part runs.Pa
 	if err != nil {
 		return nil, err
 	}
-	from, size := part.From, int64(part.Most)
+	from := part.From
+	size := int64(part.Most)
 	if from+size > file.Size {
 		return nil, runs.ErrChanged
 	}
@@ -134,7 +136,8 @@ func (f runsOf) try(run runs.Ref, q runs.Part) (runs.Chunk, bool, error) {
 	}
 	out, found := f.l.output[run.Token]
 	if run.Node == nodeB {
-		out, found = []byte(f.l.outputOfB), true
+		out = []byte(f.l.outputOfB)
+		found = true
 	}
 	from := min(q.From, int64(len(out)))
 	data := out[from:min(int64(len(out)), from+int64(min(q.Most, 1<<20)))]

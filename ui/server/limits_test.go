@@ -87,7 +87,9 @@ func TestUrgentAndPassingOthers(t *testing.T) {
 	if e := add(tokenAdmin, "urgent").Experiments[0]; e.Priority != fsm.Urgent {
 		t.Errorf("an administrator's is %s", e.Priority)
 	}
-	first, bobs, last := add(tokenAna, "low").Experiments[0].ID, add(tokenBob, "low").Experiments[0].ID, add(tokenAna, "low").Experiments[0].ID
+	first := add(tokenAna, "low").Experiments[0].ID
+	bobs := add(tokenBob, "low").Experiments[0].ID
+	last := add(tokenAna, "low").Experiments[0].ID
 	order := func() (ids []uint64) {
 		for _, e := range l.state.View().Queue() {
 			if e.Priority == fsm.Low {

@@ -156,7 +156,8 @@ func TestATicketOpensOneRunForOneViewer(t *testing.T) {
 	if w := l.ask("GET", bob+"web/index.html", "", "", "Sec-Fetch-Dest: document"); w.Code != 403 {
 		t.Errorf("outside a frame: status %d", w.Code)
 	}
-	elsewhere, w := httptest.NewRequest("GET", "http://localhost"+bob+"web/a.png", nil), httptest.NewRecorder()
+	elsewhere := httptest.NewRequest("GET", "http://localhost"+bob+"web/a.png", nil)
+	w := httptest.NewRecorder()
 	elsewhere.RemoteAddr = "192.0.2.77:1234"
 	if l.srv.Handler().ServeHTTP(w, elsewhere); w.Code != 403 {
 		t.Errorf("from another address: status %d", w.Code)

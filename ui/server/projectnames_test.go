@@ -21,7 +21,8 @@ func TestProjectNamesInEveryRoute(t *testing.T) {
 		l.finish(l.start(l.submit("ana", fsm.Spec{Project: name, Name: "run/1"})), fsm.ClassCompleted, 0)
 	}
 	for i, name := range names {
-		segment, query := url.PathEscape(name), "?project="+url.QueryEscape(name)
+		segment := url.PathEscape(name)
+		query := "?project=" + url.QueryEscape(name)
 		notes := "about " + name
 		if p, err := c.PatchProject(t.Context(), name, api.ProjectPatch{Notes: &notes}); err != nil || p.Name != name {
 			t.Fatalf("update %q: %+v, %v", name, p, err)

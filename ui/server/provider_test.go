@@ -97,7 +97,8 @@ func TestPeopleSignInAtTheirUniversity(t *testing.T) {
 	if me := signedIn(t, l, w); me.User != "chris" || me.Role != fsm.Member || !strings.Contains(w.Body.String(), "/queue") {
 		t.Errorf("signed in as %+v: %s", me, w.Body)
 	}
-	u.claims["preferred_username"], u.claims["groups"] = "christine", []string{"admins"}
+	u.claims["preferred_username"] = "christine"
+	u.claims["groups"] = []string{"admins"}
 	if me := signedIn(t, l, u.visit(l, nil)); me.User != "chris" || me.Role != fsm.Admin {
 		t.Errorf("after a new name and group: %+v", me)
 	}

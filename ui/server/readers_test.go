@@ -56,12 +56,16 @@ func (faultyMachines) Fits(context.Context, string, *fsm.Spec, int) (fits api.Fi
 // failed and 3 is pending. Experiment 4 is bob's and is public.
 func privateLab(t *testing.T) *lab {
 	l := newLab(t)
-	l.restart(func(o *Options) { o.Secrets, o.Machines = sealer, faultyMachines{machinesOf{l}} })
+	l.restart(func(o *Options) {
+		o.Secrets = sealer
+		o.Machines = faultyMachines{machinesOf{l}}
+	})
 	l.snapshots["code1"] = api.CodeSnapshot{Diff: "canary-code"}
 	l.want(201, "POST", "/api/queue/add", tokenAna, `{"project": "skunkworks", "name": "canary-name", "code": "code1", "device": "cuda",
 		"config": "model: canary-config\nlr: [canary-param, b, c]\ncvlab: {command: python canary-command.py}\n"}`)
 	l.submit("bob", fsm.Spec{Project: "cats", Command: []string{"true"}})
-	l.files, l.series = map[fsm.Token]fstest.MapFS{}, map[fsm.Token][]api.MetricSeries{}
+	l.files = map[fsm.Token]fstest.MapFS{}
+	l.series = map[fsm.Token][]api.MetricSeries{}
 	for _, id := range []uint64{2, 1} {
 		token := l.apply(&fsm.Assign{Experiment: id, Node: nodeA, GPUs: []string{gpuA}}).Token
 		l.apply(&fsm.Start{Token: token, Node: nodeA, BootID: "boot1"})
@@ -373,7 +377,8 @@ func TestTheSameCodeAsAPrivateProjectRuns(t *testing.T) {
 
 func TestOpenStreamsFollowTheReaders(t *testing.T) {
 	l := privateLab(t)
-	url, transport := l.serve(), &http.Transport{}
+	url := l.serve()
+	transport := &http.Transport{}
 	defer transport.CloseIdleConnections()
 	until := func(stream *bufio.Reader, text string) {
 		for line := ""; !strings.Contains(line, text); {
@@ -398,7 +403,8 @@ func TestOpenStreamsFollowTheReaders(t *testing.T) {
 		until(stream, "canary")
 		return stream
 	}
-	events, outputs := open("/api/events", tokenViewer), []*bufio.Reader{open("/api/queue/1/logs", tokenViewer), open("/api/queue/1/logs", tokenAdmin)}
+	events := open("/api/events", tokenViewer)
+	outputs := []*bufio.Reader{open("/api/queue/1/logs", tokenViewer), open("/api/queue/1/logs", tokenAdmin)}
 	l.want(200, "PATCH", "/api/readers", tokenAna, `{"project": "skunkworks", "remove": ["vera"]}`)
 	l.apply(&fsm.SetRole{User: "root", Role: fsm.Member})
 	l.write(l.state.View().Experiment(1).Token, "canary-later\n")

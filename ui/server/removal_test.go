@@ -106,7 +106,8 @@ func TestTerminalsCloseWhenTheRightIsLost(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l, open := newLab(t), new(atomic.Bool)
+				l := newLab(t)
+				open := new(atomic.Bool)
 				l.restart(func(o *Options) { o.Attachments = openTerminal{open: open} })
 				l.start(l.submit("ana", fsm.Spec{Interactive: true, Command: []string{"sh"}}))
 				var request sync.WaitGroup

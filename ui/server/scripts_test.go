@@ -34,7 +34,8 @@ func TestReadsWaitForNews(t *testing.T) {
 			{"/api/queue/4", func() { l.apply(&fsm.Hold{Experiments: []uint64{4}}) }, time.Second},
 			{"/api/queue/4", func() { l.apply(&fsm.Hold{Experiments: []uint64{7}}) }, 4 * time.Second},
 		} {
-			began, mark := time.Now(), "?"
+			began := time.Now()
+			mark := "?"
 			if strings.Contains(c.path, "?") {
 				mark = "&"
 			}

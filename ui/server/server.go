@@ -165,7 +165,8 @@ func (s *Server) wire(o Options) {
 		values = o.Secrets.Masked
 	}
 	gate := runaccess.New(o.Runs, func() fsm.View { return o.Cluster.State().View() }, values)
-	base, status := s.Base, live.New(s.Base, o.Machines, o.Charts)
+	base := s.Base
+	status := live.New(s.Base, o.Machines, o.Charts)
 
 	s.code = &code.Service{Base: base, Store: o.Code, Gate: gate}
 	s.files = output.NewFiles(base, gate, s.code.Origin)

@@ -63,7 +63,8 @@ func TestPausedRunIsShownAsPaused(t *testing.T) {
 		token := l.startOnGPU(long)
 		time.Sleep(time.Hour)
 		secret := resumableSpec(10 * time.Minute)
-		secret.Project, secret.Name = "skunkworks", "canary-name"
+		secret.Project = "skunkworks"
+		secret.Name = "canary-name"
 		short := l.submit("bob", secret)
 		l.want(200, "PATCH", "/api/readers", tokenBob, `{"project": "skunkworks", "add": ["vera"]}`)
 

@@ -35,7 +35,8 @@ func (f *storageOf) Gauges(ctx context.Context, v fsm.View) []api.MachineStorage
 
 func (f *storageOf) HandOver(context.Context, fsm.View, string, string) (api.Handover, error) {
 	h := f.handover
-	h.State, h.Left = cmp.Or(h.State, api.HandoverDone), f.atRisk
+	h.State = cmp.Or(h.State, api.HandoverDone)
+	h.Left = f.atRisk
 	return h, f.err
 }
 

@@ -31,7 +31,8 @@ func loopOver(key string, scores ...fsm.Real) *fsm.Results {
 		})
 	}
 	if mean := scored(sum / fsm.Real(len(scores))); key == "seed" {
-		r.Metrics, r.Rows = mean.Metrics, mean.Rows
+		r.Metrics = mean.Metrics
+		r.Rows = mean.Rows
 	}
 	return r
 }
@@ -128,7 +129,8 @@ func TestNumberedTrainingsHaveNoWinner(t *testing.T) {
 func TestTrainingsWithProblemsAreNamed(t *testing.T) {
 	l := newLab(t)
 	r := loopOver("stage", 1, 2, 3)
-	r.Trainings[1].State, r.Trainings[1].Results = fsm.TrainingFailed, nil
+	r.Trainings[1].State = fsm.TrainingFailed
+	r.Trainings[1].Results = nil
 	r.Trainings[1].Problem = message.Plain("ValueError")
 	r.Trainings[2].State = fsm.TrainingRunning
 	r.Warning = message.Plain("stage=2: ValueError; plot.py failed")

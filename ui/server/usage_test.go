@@ -99,7 +99,8 @@ func scraped(t *testing.T, srv *Server, series string) (sum float64) {
 func TestPrometheusUsageAddsUp(t *testing.T) {
 	l := drained(t)
 	o := l.options()
-	o.NodeID, o.NodeName = nodeB, "gpu2"
+	o.NodeID = nodeB
+	o.NodeName = "gpu2"
 	other, err := New(o)
 	if err != nil {
 		t.Fatal(err)
@@ -113,7 +114,9 @@ func TestPrometheusUsageAddsUp(t *testing.T) {
 		"cvlab_usage_gpu_seconds_total": 3 * 3600, "cvlab_usage_gpu_idle_seconds_total": 3600, "cvlab_usage_starts_total": 2, "cvlab_usage_ended_total": 2,
 		`cvlab_usage_ended_total{machine="gpu1",user="ana",project="=cats",class="completed"}`: 1, `cvlab_queue_experiments{status="pending",user="bob",project="dogs"}`: 1,
 	} {
-		here, there, again := scraped(t, l.srv, series), scraped(t, other, series), scraped(t, restarted, series)
+		here := scraped(t, l.srv, series)
+		there := scraped(t, other, series)
+		again := scraped(t, restarted, series)
 		if !near(api.Number(here), want) || there != 0 || again != here {
 			t.Errorf("%s: this node says %v, after a restart %v, the other one %v; want %v, the same and 0", series, here, again, there, want)
 		}

@@ -49,7 +49,8 @@ type level struct {
 // build creates the directory target, with a patch for each part that needs one, and viewFile.
 func (b *builder) build(ctx context.Context, target string) (err error) {
 	defer b.copier.close()
-	c, room := b.cache, b.survey.room
+	c := b.cache
+	room := b.survey.room
 	isWithinLimit := room > 0 && room <= maxExternal
 	b.hasRoom = isWithinLimit &&
 		(c.cfg.MakeRoom == nil || c.cfg.MakeRoom(ctx, b.tree.Summary, room) == nil) && c.checkFree(room) == nil
@@ -79,11 +80,13 @@ func (b *builder) build(ctx context.Context, target string) (err error) {
 // merge adds the manifest's entries and the survey's hidden names, in order.
 func (b *builder) merge(ctx context.Context) error {
 	b.startPart(&b.tree.root, b.survey.dir)
-	entries, notes := newVersion(b.tree, decoderAt(b.layout.manifest, b.layout.start)), b.survey.notes()
+	entries := newVersion(b.tree, decoderAt(b.layout.manifest, b.layout.start))
+	notes := b.survey.notes()
 	var n note
 	notes.nextNote(&n) // the root's
 	for more := notes.nextNote(&n); more || entries.next.path != ""; b.copier.progress() {
-		e, d := entry{path: n.path}, difference{uid: b.survey.uid}
+		e := entry{path: n.path}
+		d := difference{uid: b.survey.uid}
 		if !more || (entries.next.path != "" && comparePaths(entries.next.path, n.path) <= 0) {
 			e = entries.take()
 		}
@@ -179,7 +182,8 @@ func (b *builder) add(ctx context.Context, e *entry, d difference) (err error) {
 		return err
 	}
 	if d.flags&external != 0 && !b.hasRoom {
-		e.typ, e.target = typeLink, d.real
+		e.typ = typeLink
+		e.target = d.real
 		b.linked++
 	}
 	path := b.pathOf(part, e.path)

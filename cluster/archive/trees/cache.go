@@ -212,7 +212,11 @@ func (t *tree) load() error {
 	if err := json.Unmarshal(data, &r); err != nil {
 		return err
 	}
-	t.Files, t.Bytes, t.coreDigest, t.unusual, t.linkless = r.Files, r.Bytes, r.CoreDigest, r.Unusual, r.Linkless
+	t.Files = r.Files
+	t.Bytes = r.Bytes
+	t.coreDigest = r.CoreDigest
+	t.unusual = r.Unusual
+	t.linkless = r.Linkless
 	t.original = origin{dir: string(r.Original), real: string(r.Real), added: r.Added}
 	for _, path := range r.Withheld {
 		t.original.withheld = append(t.original.withheld, string(path))
@@ -226,10 +230,13 @@ func (t *tree) load() error {
 	if err != nil {
 		return err
 	}
-	t.lastUsed, t.hasCopy, t.hasPartial = info.ModTime(), fsutil.Lexists(t.path(copyDir)), fsutil.Lexists(t.path(partialDir))
+	t.lastUsed = info.ModTime()
+	t.hasCopy = fsutil.Lexists(t.path(copyDir))
+	t.hasPartial = fsutil.Lexists(t.path(partialDir))
 	d, h, err := newDecoder(manifest)
 	if err == nil {
-		t.Header, t.format = h, format{d.modern, d.root}
+		t.Header = h
+		t.format = format{d.modern, d.root}
 	}
 	return err
 }

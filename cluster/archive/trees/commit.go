@@ -17,7 +17,8 @@ func (in *Incoming) Commit(ctx context.Context) error {
 	if in.complete {
 		return nil
 	}
-	c, t := in.cache, in.tree
+	c := in.cache
+	t := in.tree
 	if p := in.Progress(); p.Bytes < p.TotalBytes {
 		return fmt.Errorf("%w: %d bytes are missing", ErrIncomplete, p.TotalBytes-p.Bytes)
 	}
@@ -36,7 +37,9 @@ func (in *Incoming) Commit(ctx context.Context) error {
 	c.touch(t)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	t.hasCopy, t.hasPartial, t.have = true, false, nil
+	t.hasCopy = true
+	t.hasPartial = false
+	t.have = nil
 	return nil
 }
 

@@ -75,7 +75,8 @@ func (c *copier) copy(ctx context.Context, e *entry, source, target string) (err
 		from = to
 	}
 	for i := range blockCount(e.size) {
-		offset, digest := int64(i)*PieceSize, e.digest
+		offset := int64(i) * PieceSize
+		digest := e.digest
 		if e.isLarge() {
 			digest = e.block(i)
 		}

@@ -64,7 +64,8 @@ func (e *entry) hasContentOf(ctx context.Context, file string, buf []byte) bool 
 		return false
 	}
 	for i := range blockCount(e.size) {
-		offset, digest := int64(i)*PieceSize, e.digest
+		offset := int64(i) * PieceSize
+		digest := e.digest
 		if e.isLarge() {
 			digest = e.block(i)
 		}

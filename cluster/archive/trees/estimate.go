@@ -28,7 +28,10 @@ func (e *estimator) add(dir int, name string, follow bool) error {
 		}
 		defer closeFD(to.fd)
 		if to.refused == "" && !within(to.path, e.root.path) && !within(e.root.path, to.path) {
-			dir, name, st, follow = to.fd, ".", to.stat, false
+			dir = to.fd
+			name = "."
+			st = to.stat
+			follow = false
 		}
 	}
 	if isRegular(&st) {

@@ -79,7 +79,8 @@ func transferAll(call func(int, []byte, int64) (int, error), fd int, p []byte, o
 		case n == 0:
 			return io.ErrUnexpectedEOF
 		}
-		p, offset = p[n:], offset+int64(n)
+		p = p[n:]
+		offset = offset + int64(n)
 	}
 	return nil
 }
@@ -180,7 +181,8 @@ func sortedNames(dir int, buf []byte) (*nameList, error) {
 	err := readNames(dir, buf, func(names []string) error {
 		r := nameRef{batch: uint32(len(l.batches))}
 		for _, name := range names {
-			r.start, r.end = r.end, r.end+uint16(len(name))
+			r.start = r.end
+			r.end = r.end + uint16(len(name))
 			l.refs = append(l.refs, r)
 		}
 		l.batches = append(l.batches, strings.Join(names, ""))

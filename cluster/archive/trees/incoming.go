@@ -73,7 +73,8 @@ func (c *Cache) Receive(ctx context.Context, id ID) (*Incoming, error) {
 }
 
 func (in *Incoming) open(ctx context.Context) (err error) {
-	c, t := in.cache, in.tree
+	c := in.cache
+	t := in.tree
 	if in.layout, err = openLayout(t.path(manifestFile)); err != nil {
 		return err
 	}

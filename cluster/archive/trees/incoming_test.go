@@ -67,7 +67,8 @@ func TestANewVersionSendsOnlyWhatChanged(t *testing.T) {
 	a, b := openCache(t, Config{}), openCache(t, Config{})
 	old := scan(t, a, dir, pets).ID
 	transfer(t, a, b, old)
-	before, then := read(t, dir), time.Unix(1e9, 0)
+	before := read(t, dir)
+	then := time.Unix(1e9, 0)
 	files{"edited": second + "other tail", "class0/3.jpg": "changed", "twin": "image 000007"}.writeTo(t, dir)
 	must(t, os.Rename(dir+"/class1", dir+"/moved"), os.Chtimes(dir+"/m.py", then, then), os.Chtimes(dir+"/touched", then, then), os.Chmod(dir+"/class2/2.jpg", 0o755))
 	id := scan(t, a, dir, pets).ID
@@ -102,7 +103,9 @@ func TestANewVersionSendsOnlyWhatChanged(t *testing.T) {
 }
 
 func TestALocalOriginalIsCopiedButNotLinked(t *testing.T) {
-	a, b, local := openCache(t, Config{}), openCache(t, Config{}), images(10).create(t)
+	a := openCache(t, Config{})
+	b := openCache(t, Config{})
+	local := images(10).create(t)
 	scan(t, b, local, pets)
 	files{"class0/0.jpg": "changed here"}.writeTo(t, local)
 	id := scan(t, a, images(11).create(t), pets).ID
@@ -115,7 +118,8 @@ func TestALocalOriginalIsCopiedButNotLinked(t *testing.T) {
 }
 
 func TestAModifiedCopyIsNeitherServedNorLinked(t *testing.T) {
-	c, dir := openCache(t, Config{}), files{"a": "good"}.create(t)
+	c := openCache(t, Config{})
+	dir := files{"a": "good"}.create(t)
 	settle(t)
 	id := snapshot(t, c, dir, venv).ID
 	path := dirOf(t, c, id) + "/a"
@@ -127,10 +131,13 @@ func TestAModifiedCopyIsNeitherServedNorLinked(t *testing.T) {
 }
 
 func TestPiecesAreVerifiedAndServedAsTheyArrive(t *testing.T) {
-	a, b, dir := openCache(t, Config{}), openCache(t, Config{}), files{"large": noise(1, PieceSize+9)}.writeTo(t, images(3).create(t))
+	a := openCache(t, Config{})
+	b := openCache(t, Config{})
+	dir := files{"large": noise(1, PieceSize+9)}.writeTo(t, images(3).create(t))
 	id := scan(t, a, dir, pets).ID
 	in := receive(t, a, b, id)
-	wants, partial := in.Missing(), newReader(t, b, id)
+	wants := in.Missing()
+	partial := newReader(t, b, id)
 	good, err := newReader(t, a, id).ReadPiece(t.Context(), wants[0], nil)
 	must(t, err)
 	fails(t, in.WritePiece(wants[0], good[1:]), ErrInvalid, "")
@@ -162,14 +169,16 @@ func TestPiecesAreVerifiedAndServedAsTheyArrive(t *testing.T) {
 }
 
 func TestResume(t *testing.T) {
-	a, dir := openCache(t, Config{}), files{"large": noise(1, PieceSize+9), "link": "-> large"}.writeTo(t, images(600).create(t))
+	a := openCache(t, Config{})
+	dir := files{"large": noise(1, PieceSize+9), "link": "-> large"}.writeTo(t, images(600).create(t))
 	id := scan(t, a, dir, pets).ID
 	for _, reboot := range []bool{false, true} {
 		b := openCache(t, Config{})
 		in := receive(t, a, b, id)
 		wants := in.Missing()
 		send(t, a, in, []Want{wants[0], wants[2]})
-		partial, want := in.tree.path(partialDir), []Want{wants[1], wants[3]}
+		partial := in.tree.path(partialDir)
+		want := []Want{wants[1], wants[3]}
 		files{"class2/98.jpg": "half of a piece"}.writeTo(t, partial)
 		if reboot {
 			t.Setenv(proc.BootIDVariable, "next")
@@ -189,7 +198,9 @@ func TestResume(t *testing.T) {
 }
 
 func TestResumeNeverWritesIntoAnotherCopy(t *testing.T) {
-	a, b, dir := openCache(t, Config{}), openCache(t, Config{}), files{"large": noise(1, PieceSize+9), "small": "s"}.create(t)
+	a := openCache(t, Config{})
+	b := openCache(t, Config{})
+	dir := files{"large": noise(1, PieceSize+9), "small": "s"}.create(t)
 	old := scan(t, a, dir, pets).ID
 	transfer(t, a, b, old)
 	id := scan(t, a, files{"z": "new"}.writeTo(t, dir), pets).ID
@@ -232,7 +243,8 @@ func TestAFullDisk(t *testing.T) {
 }
 
 func TestOpenOnAFullDisk(t *testing.T) {
-	disk, dir := newDir(t), images(1).create(t)
+	disk := newDir(t)
+	dir := images(1).create(t)
 	needs.Disk(t, disk, "nr_inodes=20")
 	for i := 0; os.MkdirAll(fmt.Sprint(disk, "/filler/", i), 0o700) == nil; i++ {
 	}
@@ -246,7 +258,8 @@ func TestOpenOnAFullDisk(t *testing.T) {
 
 func TestRemove(t *testing.T) {
 	content := files{"a/b": "text", "a/link": "-> b"}
-	c, dir := openCache(t, Config{}), content.create(t)
+	c := openCache(t, Config{})
+	dir := content.create(t)
 	outside := files{"python": "#!"}.create(t)
 	env := snapshot(t, c, files{"bin/python": "-> " + outside}.create(t), venv).ID
 	id := snapshot(t, c, dir, pets).ID
@@ -269,7 +282,8 @@ func TestRemove(t *testing.T) {
 }
 
 func TestConcurrentSnapshots(t *testing.T) {
-	c, dir := openCache(t, Config{}), images(50).create(t)
+	c := openCache(t, Config{})
+	dir := images(50).create(t)
 	var group errgroup.Group
 	for range 4 {
 		group.Go(func() error {

@@ -40,7 +40,9 @@ func (c *Cache) Use(id ID) (*Lease, error) {
 	t.leases++
 	l := &Lease{Dir: t.path(copyDir), cache: c, tree: t}
 	if !t.hasCopy {
-		l.Dir, l.Original, l.Withheld = t.original.real, true, t.original.withheld
+		l.Dir = t.original.real
+		l.Original = true
+		l.Withheld = t.original.withheld
 	}
 	c.mu.Unlock()
 	c.touch(t)

@@ -145,7 +145,9 @@ func (h streamHash) digest() store.Digest {
 
 func newEncoder(w io.Writer, h Header, f format) *encoder {
 	enc := &encoder{out: bufio.NewWriterSize(w, 256<<10), id: newStreamHash()}
-	enc.about.Header, enc.about.format, enc.about.linkless = h, f, true
+	enc.about.Header = h
+	enc.about.format = f
+	enc.about.linkless = true
 	head := h.encode()
 	enc.id.add(head)
 	if f.modern {
@@ -220,13 +222,15 @@ func (enc *encoder) add(e *entry) error {
 		enc.coreDigest.add(b)
 	}
 	enc.id.add(b)
-	enc.buf, enc.last = b, *e
+	enc.buf = b
+	enc.last = *e
 	enc.entries++
 	return nil
 }
 
 func (enc *encoder) finish() (description, error) {
-	enc.about.ID, enc.about.coreDigest = enc.id.digest(), cmp.Or(enc.coreDigest, &enc.id).digest()
+	enc.about.ID = enc.id.digest()
+	enc.about.coreDigest = cmp.Or(enc.coreDigest, &enc.id).digest()
 	_ = enc.out.WriteByte(byte(typeEnd)) // the error is sticky
 	return enc.about, writeError("manifest", enc.out.Flush())
 }
@@ -333,7 +337,8 @@ func (d *decoder) string() string { return string(d.bytes(int(d.number(maxPath))
 // attributes decodes the time and mode of a file or directory.
 func (d *decoder) attributes(e *entry) {
 	zigzag := d.number(math.MaxUint64)
-	e.mtime, e.mode = int64(zigzag>>1)^-int64(zigzag&1), legacyMode(e.typ)
+	e.mtime = int64(zigzag>>1) ^ -int64(zigzag&1)
+	e.mode = legacyMode(e.typ)
 	if d.modern {
 		e.mode = uint32(d.number(0o777))
 	}

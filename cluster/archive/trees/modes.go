@@ -89,7 +89,8 @@ func (c *Cache) setProtection(ctx context.Context, t *tree, p protection, progre
 	dir := t.path(copyDir)
 	err = l.each(ctx, func(e *entry) error {
 		progress()
-		mode, path := e.copyMode(), join(dir, e.path)
+		mode := e.copyMode()
+		path := join(dir, e.path)
 		if p == readOnly {
 			mode &^= 0o222
 		}

@@ -146,7 +146,8 @@ func (c *Cache) AdoptSource(ctx context.Context, id ID, dir string, scanned time
 	}
 	s := &scanner{cache: c, dir: filepath.Clean(dir), header: t.Header, quiet: true, expect: expect, progress: progress}
 	if t.Kind == Dataset {
-		s.expect, s.version = nil, newVersion(t, expect)
+		s.expect = nil
+		s.version = newVersion(t, expect)
 	}
 	if !scanned.IsZero() {
 		entries, _, _ := newDecoder(whole(manifest)) // the header was just decoded

@@ -54,7 +54,8 @@ func (c *Cache) loadPatches(t *tree) {
 
 // patched returns the parts of a view, and builds their patches unless they exist.
 func (l *Lease) patched(ctx context.Context, b *builder, progress func()) (*View, error) {
-	s, o := b.survey, b.options
+	s := b.survey
+	o := b.options
 	// The conversion of a node to a service moves its files, and changes their owner.
 	name := fmt.Sprintf("%.32s-%.16s", s.digest, store.Sum(fmt.Appendln(nil, s.uid, b.owner, o.UID, o.GID, os.Geteuid(), l.cache.dir)))
 	p, err := l.usePatch(name)
@@ -82,7 +83,8 @@ func (l *Lease) patched(ctx context.Context, b *builder, progress func()) (*View
 		return nil, err
 	}
 	defer f.Close()
-	v, in := new(View), gob.NewDecoder(f)
+	v := new(View)
+	in := gob.NewDecoder(f)
 	if err := errors.Join(in.Decode(&v.Parts), in.Decode(&v.Linked)); err != nil {
 		return nil, fmt.Errorf("read %s: %w", f.Name(), err)
 	}

@@ -117,7 +117,8 @@ func (l *layout) index() error {
 		if e.isLarge() {
 			large := e
 			large.blocks = nil
-			s.large, s.digests = &large, d.offset-int64(len(e.blocks))
+			s.large = &large
+			s.digests = d.offset - int64(len(e.blocks))
 		}
 		l.spans = append(l.spans, s)
 		l.pieces += s.pieces()

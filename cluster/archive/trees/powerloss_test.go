@@ -40,7 +40,8 @@ func checkCopy(dataDir string, id ID, want files) (info Info, known bool, err er
 
 func TestPowerLossDuringACopy(t *testing.T) {
 	content := files{"d/a": "text", "link": "-> d/a"}
-	a, disk := openCache(t, Config{}), powerloss.New(t)
+	a := openCache(t, Config{})
+	disk := powerloss.New(t)
 	id := scan(t, a, content.create(t), pets).ID
 	b := openCache(t, Config{DataDir: disk.Dir})
 	addManifest(t, a, b, id)

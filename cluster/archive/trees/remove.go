@@ -64,7 +64,9 @@ func (c *Cache) detach(id ID, choose func(*tree) removal) error {
 		paths = []string{t.dir}
 		delete(c.trees, id)
 	}
-	t.hasCopy, t.hasPartial, t.have = false, false, nil
+	t.hasCopy = false
+	t.hasPartial = false
+	t.have = nil
 	t.space.forget()
 	t.supersedePatches()
 	t.receiving <- struct{}{} // free, because nothing holds the tree

@@ -22,7 +22,8 @@ const journalHeader = digestSize
 
 // resume marks the pieces that an earlier attempt wrote, and starts a new journal.
 func (in *Incoming) resume(ctx context.Context) error {
-	path, boot := in.tree.path(progressFile), proc.BootID()
+	path := in.tree.path(progressFile)
+	boot := proc.BootID()
 	header := store.Sum([]byte(boot))
 	journal := make([]byte, journalHeader+in.layout.pieces)
 	if old, err := os.ReadFile(path); err == nil && len(old) == len(journal) {

@@ -91,7 +91,8 @@ func (in *Incoming) link(x *localIndex, files *cursor, e *entry) bool {
 			x.taken.add(st.Ino)
 			in.mixed = in.mixed || st.Mode&0o777 != c.mode
 			if !c.base.linked {
-				c.base.linked, in.linked = true, append(in.linked, c.base.ID)
+				c.base.linked = true
+				in.linked = append(in.linked, c.base.ID)
 			}
 			return true
 		}

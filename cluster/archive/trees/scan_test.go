@@ -39,7 +39,8 @@ func TestOnlyContentMakesANewVersion(t *testing.T) {
 	}
 	for name, change := range changes {
 		t.Run(name, func(t *testing.T) {
-			c, dir := openCache(t, Config{}), content.create(t)
+			c := openCache(t, Config{})
+			dir := content.create(t)
 			id := scan(t, c, content.create(t), pets).ID
 			equal(t, "ID of the same content", scan(t, c, dir, pets).ID, id)
 			must(t, os.Chtimes(dir+"/a/1", old, old))
@@ -57,7 +58,8 @@ func TestOnlyContentMakesANewVersion(t *testing.T) {
 }
 
 func TestAnUpdateReplacesTheOriginalAcrossRestarts(t *testing.T) {
-	c, parent := openCache(t, Config{}), files{"\xff/a": "1", "\xff/.env": "A=1", "\xfe": "-> \xff"}.create(t)
+	c := openCache(t, Config{})
+	parent := files{"\xff/a": "1", "\xff/.env": "A=1", "\xfe": "-> \xff"}.create(t)
 	dir := parent + "/\xfe"
 	settle(t)
 	first := scan(t, c, dir, pets)
@@ -76,7 +78,8 @@ func TestAnUpdateReplacesTheOriginalAcrossRestarts(t *testing.T) {
 }
 
 func TestTheStatCacheAvoidsReading(t *testing.T) {
-	c, dir := openCache(t, Config{}), images(600).create(t)
+	c := openCache(t, Config{})
+	dir := images(600).create(t)
 	settle(t)
 	id := scan(t, c, dir, pets).ID
 	reads := func() bool {
@@ -112,8 +115,10 @@ func TestAdopt(t *testing.T) {
 }
 
 func TestAdoptSourceReadsOnlyNewerFiles(t *testing.T) {
-	a, dir := openCache(t, Config{}), images(5).create(t)
-	id, file := scan(t, a, dir, pets).ID, dir+"/class0/0.jpg"
+	a := openCache(t, Config{})
+	dir := images(5).create(t)
+	id := scan(t, a, dir, pets).ID
+	file := dir + "/class0/0.jpg"
 	// Only the content and the ctime reveal this change.
 	mtime := time.Unix(statOf(t, file, "").Mtim.Unix())
 	must(t, os.WriteFile(file, []byte("IMAGE 000000"), 0o644), os.Chtimes(file, mtime, mtime))
@@ -169,7 +174,8 @@ func TestAnEnvironmentWithItsBaseInterpreter(t *testing.T) {
 		"base/envs/v/bin/python2": "-> " + top + "/disk/notes", "base/envs/v/lib64": "-> lib",
 		"base/envs/v/lib/pkg": "-> " + top + "/src/pkg", "base/envs/v/lib/sh": "-> /bin/sh",
 	}.writeTo(t, top)
-	h, rel := venv, top[1:]
+	h := venv
+	rel := top[1:]
 	h.Include = []string{rel + "/home", rel + "/base/envs/v", rel + "/base"}
 	h.Exclude = []string{rel + "/base/pkgs", rel + "/base/envs"}
 	c := openCache(t, Config{})
@@ -188,7 +194,8 @@ func TestAnEnvironmentWithItsBaseInterpreter(t *testing.T) {
 
 func TestCompiledModulesAreNotAChange(t *testing.T) {
 	content := files{"lib/a.py": "a", "lib/__pycache__/a.pyc": "compiled", "lib/p/b.py": "b"}
-	c, dir := openCache(t, Config{}), content.create(t)
+	c := openCache(t, Config{})
+	dir := content.create(t)
 	id := snapshot(t, c, dir, venv).ID
 	files{"lib/__pycache__/a.pyc": "again", "lib/p/__pycache__/b.pyc": "new"}.writeTo(t, dir)
 	equal(t, "unchanged", unchanged(t, c, id), true)
@@ -201,7 +208,8 @@ func TestCompiledModulesAreNotAChange(t *testing.T) {
 }
 
 func TestCredentialsStayBehind(t *testing.T) {
-	token, key := "hf_"+strings.Repeat("x", 34), "-----BEGIN "+"PRIVATE KEY-----\n"
+	token := "hf_" + strings.Repeat("x", 34)
+	key := "-----BEGIN " + "PRIVATE KEY-----\n"
 	secret := files{
 		"token": token, "stored_tokens": "[a]\nhf_token = " + token, "a/.netrc": "x", "a/kaggle.json": "{}", "tls.pem": key,
 		".git/config": "url = https://ana:" + token + "@example.com/x", "pip.conf": "index-url = https://a:b@example.com",
@@ -218,7 +226,8 @@ func TestCredentialsStayBehind(t *testing.T) {
 		settle(t)
 		scan(t, c, dir, h)
 		r := snapshot(t, c, dir, h) // with a stat cache
-		copied, omitted := read(t, dirOf(t, c, r.ID)), map[string]bool{}
+		copied := read(t, dirOf(t, c, r.ID))
+		omitted := map[string]bool{}
 		for _, o := range r.Omitted {
 			omitted[o.Path] = o.Reason == Credential
 		}
@@ -286,7 +295,8 @@ func TestAChangedOriginalIsNotServed(t *testing.T) {
 	}
 	for name, change := range changes {
 		t.Run(name, func(t *testing.T) {
-			c, dir := openCache(t, Config{}), files{"d/file": "good"}.create(t)
+			c := openCache(t, Config{})
+			dir := files{"d/file": "good"}.create(t)
 			settle(t)
 			r := newReader(t, c, scan(t, c, dir, pets).ID)
 			must(t, os.Remove(dir+"/d/file"), change(dir+"/d/file"))
@@ -325,7 +335,8 @@ func TestAFileThatChangesBeforeItIsHashed(t *testing.T) {
 }
 
 func TestAScanReportsProgressAndCanBeCanceled(t *testing.T) {
-	c, dir := openCache(t, Config{}), images(300).create(t)
+	c := openCache(t, Config{})
+	dir := images(300).create(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	_, err := c.Scan(ctx, dir, pets, nil)

@@ -129,7 +129,8 @@ func (s *scanner) run(ctx context.Context) (_ *scanned, err error) {
 		discard(manifest)
 		return nil, err
 	}
-	s.survey, s.firstNames = surveyWriter{bufio.NewWriter(survey), w.root.stat.Uid}, map[uint64]int64{}
+	s.survey = surveyWriter{bufio.NewWriter(survey), w.root.stat.Uid}
+	s.firstNames = map[uint64]int64{}
 	about, err := s.pipeline(ctx, owner, w, manifest, stamps)
 	result := &scanned{about, manifest, survey, s.volatile, origin{s.dir, w.root.path, w.withheld, w.added}, w.omitted, w.omittedCount}
 	if err != nil {
@@ -292,7 +293,8 @@ func (s *scanner) hashBatches(ctx context.Context, root int, b *batch, more <-ch
 			} else if err != nil && (s.version != nil || !s.header.isDisposable(&f.entry)) {
 				return readError(join(s.dir, f.path), err)
 			} else if err != nil {
-				f.typ, f.flags = typeEnd, hidden
+				f.typ = typeEnd
+				f.flags = hidden
 			}
 		}
 		close(b.ready)
@@ -341,9 +343,11 @@ func (s *scanner) collect(ctx context.Context, ordered <-chan *batch, enc *encod
 	defer tick.Stop()
 	var b *batch
 	for {
-		next, ready := ordered, (chan struct{})(nil)
+		next := ordered
+		ready := (chan struct{})(nil)
 		if b != nil {
-			next, ready = nil, b.ready
+			next = nil
+			ready = b.ready
 		}
 		select {
 		case <-ctx.Done():

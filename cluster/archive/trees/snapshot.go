@@ -81,7 +81,8 @@ func (s *snapshotter) clone(ctx context.Context, block []part) bool {
 	if s.noClone.Load() {
 		return false
 	}
-	t, p := s.in.tree, &block[0]
+	t := s.in.tree
+	p := &block[0]
 	want := s.reader.stampsOf(&t.Header, s.dir).of(block)(p)
 	owner, err := s.in.cache.accountOf(ctx, t.Owner)
 	if err != nil || want == (stamp{}) {

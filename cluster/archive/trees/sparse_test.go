@@ -57,7 +57,8 @@ func TestAHugeSparseFile(t *testing.T) {
 }
 
 func TestNewBytes(t *testing.T) {
-	c, dir := openCache(t, Config{}), files{"venv/m.py": "module"}.create(t)
+	c := openCache(t, Config{})
+	dir := files{"venv/m.py": "module"}.create(t)
 	for i := range 3 * maxCandidates {
 		path := fmt.Sprintf("conda/%d/__init__.py", i)
 		must(t, os.Chtimes(files{path: "x"}.writeTo(t, dir)+"/"+path, time.Time{}, time.Unix(int64(i), 0)))

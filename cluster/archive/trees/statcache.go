@@ -163,6 +163,8 @@ func (r *recall) fill(e *entry, now stamp) bool {
 	if r.entry.path != e.path || r.stamp != now || r.entry.size != e.size {
 		return false
 	}
-	e.digest, e.blocks, e.holes = r.entry.digest, r.entry.blocks, r.entry.holes
+	e.digest = r.entry.digest
+	e.blocks = r.entry.blocks
+	e.holes = r.entry.holes
 	return true
 }

@@ -88,8 +88,11 @@ func (d *decoder) nextNote(n *note) bool {
 		return false
 	}
 	text := func() string { return string(d.bytes(int(d.number(math.MaxUint16)))) } // may exceed maxPath
-	n.flags, n.path, n.real = flags(d.byte()), text(), text()
-	n.uid, n.room = uint32(d.number(math.MaxUint32)), int64(d.number(maxFileSize))
+	n.flags = flags(d.byte())
+	n.path = text()
+	n.real = text()
+	n.uid = uint32(d.number(math.MaxUint32))
+	n.room = int64(d.number(maxFileSize))
 	n.seen = stamp(d.bytes(len(n.seen)))
 	return d.err == nil
 }
@@ -187,7 +190,9 @@ func (c *Cache) openSurvey(t *tree, owner *account.Account, progress func()) (*s
 }
 
 func (s *survey) summarize(files int64, progress func()) error {
-	notes, sum, owned := s.notes(), newStreamHash(), map[uint32]int64{}
+	notes := s.notes()
+	sum := newStreamHash()
+	owned := map[uint32]int64{}
 	for n := new(note); notes.nextNote(n); progress() {
 		if n.flags&watched != 0 && !s.outdated {
 			var st unix.Stat_t
@@ -196,7 +201,9 @@ func (s *survey) summarize(files int64, progress func()) error {
 		s.private = s.private || n.flags&private != 0
 		switch {
 		case n.path == "":
-			s.dir, s.uid, s.mainOwner = n.real, n.uid, n.uid
+			s.dir = n.real
+			s.uid = n.uid
+			s.mainOwner = n.uid
 		case !n.differs(s.uid):
 			continue
 		default:

@@ -34,7 +34,9 @@ func (t *trust) fill(e *entry, st *unix.Stat_t) bool {
 	if !isSame || st.Ctim.Nano() >= t.since.UnixNano() || !t.mayRead(st) {
 		return false
 	}
-	e.digest, e.blocks, e.holes = t.entry.digest, t.entry.blocks, t.entry.holes
+	e.digest = t.entry.digest
+	e.blocks = t.entry.blocks
+	e.holes = t.entry.holes
 	return true
 }
 

@@ -29,8 +29,10 @@ func TestAVersionSurvivesItsLocksAndCaches(t *testing.T) {
 		"directory": func(path string) error { return os.Mkdir(path, 0o755) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			c, dir := openCache(t, Config{}), volatile.writeTo(t, files{"db/data.mdb": "records"}.create(t))
-			id, want := scan(t, c, dir, pets).ID, read(t, dir)
+			c := openCache(t, Config{})
+			dir := volatile.writeTo(t, files{"db/data.mdb": "records"}.create(t))
+			id := scan(t, c, dir, pets).ID
+			want := read(t, dir)
 			for path := range volatile {
 				must(t, os.Remove(dir+"/"+path), change(dir+"/"+path))
 			}
@@ -44,7 +46,8 @@ func TestAVersionSurvivesItsLocksAndCaches(t *testing.T) {
 
 func TestVersionsWithoutSavedFiles(t *testing.T) {
 	for _, path := range []string{"x.cache", "__pycache__/a.pyc"} {
-		c, dir := openCache(t, Config{}), files{"lock.mdb": "1", path: "old"}.create(t)
+		c := openCache(t, Config{})
+		dir := files{"lock.mdb": "1", path: "old"}.create(t)
 		id := scan(t, c, dir, pets).ID
 		must(t, os.RemoveAll(c.trees[id].path(savedDir)), os.Remove(dir+"/lock.mdb"))
 		equal(t, "unchanged", unchanged(t, c, id), true)
@@ -56,7 +59,8 @@ func TestVersionsWithoutSavedFiles(t *testing.T) {
 }
 
 func TestOnlyLocksMakeNoNewVersion(t *testing.T) {
-	c, dir := openCache(t, Config{}), files{"lock.mdb": "1", "uv.lock": "pins", "a.lock": ""}.create(t)
+	c := openCache(t, Config{})
+	dir := files{"lock.mdb": "1", "uv.lock": "pins", "a.lock": ""}.create(t)
 	images(40).writeTo(t, dir+"/0") // several chunks of the hash precede the first lock
 	id := scan(t, c, dir, pets).ID
 	must(t, os.Remove(dir+"/a.lock"))
@@ -70,7 +74,8 @@ func TestAdditionsAreNotRead(t *testing.T) {
 	ana := &account.Account{UID: 61001, GID: 61001}
 	c := openCache(t, Config{Account: func(context.Context, string) (*account.Account, error) { return ana, nil }})
 	dir := images(3).create(t)
-	id, env := scan(t, c, dir, pets).ID, scan(t, c, dir, venv).ID
+	id := scan(t, c, dir, pets).ID
+	env := scan(t, c, dir, venv).ID
 	files{"a": ""}.writeTo(t, dir)
 	equal(t, "environment unchanged", unchanged(t, c, env), false)
 	files{"closed/x": "x", "class0/secret": "s", "link": "-> closed/x", "a.lock": "", ".env": "A=1"}.writeTo(t, dir)
@@ -83,7 +88,8 @@ func TestAdditionsAreNotRead(t *testing.T) {
 }
 
 func TestVersionsShareAnOriginal(t *testing.T) {
-	c, dir := openCache(t, Config{}), newDir(t)
+	c := openCache(t, Config{})
+	dir := newDir(t)
 	var ids []ID
 	update := func(change files) (usable string) {
 		change.writeTo(t, dir)

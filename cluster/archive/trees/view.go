@@ -73,7 +73,9 @@ func (l *Lease) View(ctx context.Context, o ViewOptions, progress func()) (*View
 	if err != nil {
 		return nil, err
 	}
-	v.Reader, v.Added, v.AddedCount = b.copier.owner, b.survey.added, b.survey.addedCount
+	v.Reader = b.copier.owner
+	v.Added = b.survey.added
+	v.AddedCount = b.survey.addedCount
 	v.Linkless = t.linkless
 	if v.Mapped = b.owner != o.UID; v.Mapped && l.Original {
 		v.Owner = &b.owner
@@ -83,7 +85,8 @@ func (l *Lease) View(ctx context.Context, o ViewOptions, progress func()) (*View
 
 // survey sets b's survey, and the account that reads an original.
 func (l *Lease) survey(ctx context.Context, b *builder, progress func()) (err error) {
-	c, t := l.cache, b.tree
+	c := l.cache
+	t := b.tree
 	if progress, err = t.surveying.take(ctx, progress); err != nil {
 		return err
 	}

@@ -332,7 +332,8 @@ func TestPatchesAreSharedAndOutliveTheirRuns(t *testing.T) {
 }
 
 func TestProtect(t *testing.T) {
-	c, dir := openCache(t, Config{}), files{"d/a": "a", "link": "-> d/a"}.create(t)
+	c := openCache(t, Config{})
+	dir := files{"d/a": "a", "link": "-> d/a"}.create(t)
 	_, first := view(t, c, snapshot(t, c, dir, venv).ID, self)
 	modes := func(l *Lease) string {
 		return fmt.Sprintf("%o %o", statOf(t, l.Dir, "d").Mode&0o777, statOf(t, l.Dir, "d/a").Mode&0o777)

@@ -86,7 +86,8 @@ func (w *walker) add(f *found, st *unix.Stat_t) error {
 	if w.probing {
 		return errAddition
 	}
-	f.uid, f.mode = st.Uid, legacyMode(f.typ)
+	f.uid = st.Uid
+	f.mode = legacyMode(f.typ)
 	if w.modern {
 		f.mode = recordedMode(st)
 	}
@@ -257,7 +258,8 @@ func (w *walker) directory(dir place, st *unix.Stat_t, separate bool) error {
 	}
 	f := found{entry: entry{path: dir.path, typ: typeDir, mtime: st.Mtim.Nano()}}
 	if dir.detached || (separate && w.parts == maxParts) {
-		f.flags, dir.detached = replaced, true
+		f.flags = replaced
+		dir.detached = true
 	} else if separate && !w.probing {
 		f.flags = mounted
 		w.parts++
@@ -276,9 +278,11 @@ func (w *walker) file(in place, name, path, target string, st *unix.Stat_t) erro
 		return &Error{Err: ErrTooLarge, Path: join(w.dir, path), Cause: errors.New("a file can have at most 4 TiB")}
 	}
 	f := found{entry: entry{path: path, typ: typeFile, size: st.Size, mtime: st.Mtim.Nano()}, stamp: stampOf(st), id: idOf(st)}
-	f.shared, f.sparse = st.Nlink > 1 || target != "", isSparse(st)
+	f.shared = st.Nlink > 1 || target != ""
+	f.sparse = isSparse(st)
 	if target != "" {
-		f.flags, f.real = external, target
+		f.flags = external
+		f.real = target
 	} else if w.header.isVolatile(path) {
 		f.watch(join(in.real, name), st)
 	}

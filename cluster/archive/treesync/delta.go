@@ -134,7 +134,8 @@ func (s signatures) diff(w *bufio.Writer, content io.Reader) error {
 		op := w.AvailableBuffer()
 		if count > 0 {
 			op = binary.AppendUvarint(binary.AppendUvarint(op, uint64(2*count+1)), uint64(first))
-			first, count = first+count, 0
+			first = first + count
+			count = 0
 		}
 		if len(literal) > 0 {
 			op = append(binary.AppendUvarint(op, uint64(2*len(literal))), literal...)
@@ -152,7 +153,8 @@ func (s signatures) diff(w *bufio.Writer, content io.Reader) error {
 			count++
 		default:
 			err = emit(nil)
-			first, count = i, 1
+			first = i
+			count = 1
 		}
 		if err != nil {
 			return err

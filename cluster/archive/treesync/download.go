@@ -187,7 +187,8 @@ func (d *download) draw(ctx context.Context, l *link, p *peer) error {
 	var s *source
 	d.update(func(now time.Time) {
 		s = d.plan.add(has, send, now)
-		p.source, p.err = s, nil
+		p.source = s
+		p.err = nil
 	})
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return d.receive(ctx, l, p, s) })
@@ -248,7 +249,8 @@ func (d *download) receive(ctx context.Context, l *link, p *peer, s *source) err
 				}
 			})
 		case frameEnd:
-			ok, content = d.deliver(ctx, p, s, content), nil
+			ok = d.deliver(ctx, p, s, content)
+			content = nil
 		}
 		if !ok {
 			return l.unexpected(kind)
@@ -258,7 +260,8 @@ func (d *download) receive(ctx context.Context, l *link, p *peer, s *source) err
 
 // deliver passes a received piece to the writers. It returns false if none was requested.
 func (d *download) deliver(ctx context.Context, p *peer, s *source, content *[]byte) (requested bool) {
-	piece, needed := delivery{from: p, content: content}, false
+	piece := delivery{from: p, content: content}
+	needed := false
 	d.update(func(now time.Time) {
 		requested = len(s.queue) > 0
 		if !requested {
@@ -306,7 +309,8 @@ func (d *download) write(ctx context.Context) {
 			return
 		}
 		d.update(func(now time.Time) {
-			d.writing, d.active = d.writing-1, now
+			d.writing = d.writing - 1
+			d.active = now
 			if err != nil {
 				d.plan.rejected(piece.want.Piece)
 				return

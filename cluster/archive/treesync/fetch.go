@@ -87,11 +87,13 @@ func (f *fetch) refreshPeers() []*peer {
 			continue
 		}
 		if p.Complete != listed[i].Complete {
-			p.Complete, p.retryAt = listed[i].Complete, time.Time{}
+			p.Complete = listed[i].Complete
+			p.retryAt = time.Time{}
 		}
 		p.listed = true
 		if f.peers[listed[i].ID] == nil {
-			p.ID, f.peers[listed[i].ID] = listed[i].ID, p
+			p.ID = listed[i].ID
+			f.peers[listed[i].ID] = p
 		}
 		if p.Complete {
 			complete = append(complete, p)
@@ -113,7 +115,8 @@ func (f *fetch) failed(p *peer, err error) {
 	f.mu.Lock()
 	known := p.fault != nil
 	if !known {
-		p.fault, p.err = fault, err
+		p.fault = fault
+		p.err = err
 		p.delay = min(max(2*p.delay, tickEvery), f.s.o.Timeout/30)
 		p.retryAt = time.Now().Add(p.delay)
 	}
@@ -149,9 +152,11 @@ func (f *fetch) noSource() error {
 			others = append(others, errors.New(p.err.Error()))
 		}
 	}
-	err, separator := ErrNoSource, ":"
+	err := ErrNoSource
+	separator := ":"
 	for _, cause := range append(faults, others...) {
-		err, separator = fmt.Errorf("%w%s %w", err, separator, cause), ";"
+		err = fmt.Errorf("%w%s %w", err, separator, cause)
+		separator = ";"
 	}
 	return err
 }

@@ -89,7 +89,8 @@ func TestNewVersionSendsOnlyItsChanges(t *testing.T) {
 			l.write(dir, smallName(i), noise(files+i, size))
 		}
 	}
-	tree, before := origin.scan(dir), origin.sent()+m.sent()
+	tree := origin.scan(dir)
+	before := origin.sent() + m.sent()
 	check(t, m.Fetch(t.Context(), from(tree, origin)))
 	m.mustHold(tree, dir)
 	sent := origin.sent() + m.sent() - before
@@ -171,7 +172,9 @@ func TestFetchDrawsFromAllHolders(t *testing.T) {
 			return p, nil
 		}))
 	}
-	a, b, m := holder(), holder(), l.machine()
+	a := holder()
+	b := holder()
+	m := l.machine()
 	tree := a.scan(dir)
 	b.scan(dir)
 	check(t, m.Fetch(t.Context(), from(tree, a, b)))
@@ -258,7 +261,9 @@ func TestCorruptManifestIsRejected(t *testing.T) {
 
 func TestFetchGivesUpWithoutASource(t *testing.T) {
 	l := &lab{TB: t}
-	gone, empty, m := l.machine(), l.machine(), l.machine(timeout(200*time.Millisecond))
+	gone := l.machine()
+	empty := l.machine()
+	m := l.machine(timeout(200 * time.Millisecond))
 	tree := gone.scan(l.dataset(1, 10, 0))
 	patient := l.machine()
 	_, err := patient.FetchManifest(t.Context(), from(tree, gone))

@@ -57,7 +57,8 @@ func (l *lab) machine(configure ...func(*machine, *Options)) *machine {
 }
 
 func (m *machine) start(configure ...func(*machine, *Options)) {
-	l, logger := m.lab, slog.New(slog.DiscardHandler)
+	l := m.lab
+	logger := slog.New(slog.DiscardHandler)
 	o := Options{Who: mesh.PeerID, Timeout: time.Hour}
 	for _, f := range configure {
 		f(m, &o)

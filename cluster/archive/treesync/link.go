@@ -91,7 +91,8 @@ func (l *link) writeContent(ctx context.Context, content []byte) error {
 		// S2 skips incompressible content at several GB/s, so no sample is needed.
 		l.out = s2.Encode(l.out[:cap(l.out)], part)
 		if len(l.out) < len(part)-len(part)/16 {
-			kind, part = frameS2, l.out
+			kind = frameS2
+			part = l.out
 		}
 		if err := wire.Wait(ctx, l.s.limit, len(part)); err != nil {
 			return err
@@ -271,7 +272,8 @@ func decodeHave(p []byte, pieces int) (list []int, ok bool) {
 			if n <= 0 || v > uint64(pieces) {
 				return nil, false
 			}
-			run[i], p = int(v), p[n:]
+			run[i] = int(v)
+			p = p[n:]
 		}
 		end := at + run[0] + run[1]
 		if end > pieces {

@@ -150,7 +150,10 @@ func (p *plan) reoffer(i int) {
 // pop removes the oldest outstanding request of a source, which has responded to it.
 func (p *plan) pop(s *source, now time.Time) request {
 	r := s.queue[0]
-	s.queue, s.bytes, s.began, s.heard = s.queue[1:], s.bytes-r.Bytes, now, now
+	s.queue = s.queue[1:]
+	s.bytes = s.bytes - r.Bytes
+	s.began = now
+	s.heard = now
 	p.pieces[r.Piece].requests--
 	return r
 }
@@ -212,7 +215,9 @@ func (p *plan) dispatch(now time.Time) {
 			}
 			r := request{Want: p.pieces[i].want, noReferral: noReferral}
 			p.pieces[i].requests++
-			s.queue, s.bytes, sent = append(s.queue, r), s.bytes+r.Bytes, true
+			s.queue = append(s.queue, r)
+			s.bytes = s.bytes + r.Bytes
+			sent = true
 			s.send(r)
 		}
 	}
@@ -222,7 +227,8 @@ func (p *plan) dispatch(now time.Time) {
 func (p *plan) pick(s *source, now time.Time) (i int, noReferral, ok bool) {
 	for len(s.offered) > 0 {
 		// A random choice keeps receivers from all asking for the same piece.
-		at, last := p.random.IntN(len(s.offered)), len(s.offered)-1
+		at := p.random.IntN(len(s.offered))
+		last := len(s.offered) - 1
 		i, s.offered[at] = s.offered[at], s.offered[last]
 		s.offered = s.offered[:last]
 		if p.free(i) {

@@ -25,7 +25,8 @@ func discard(request) {}
 func TestPlanLosesNoPiece(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		p, all := testPlan(rapid.IntRange(1, 20).Draw(t, "pieces"), rapid.Uint64().Draw(t, "seed"))
-		now, stored := time.Unix(0, 0), map[int]bool{}
+		now := time.Unix(0, 0)
+		stored := map[int]bool{}
 		some := rapid.SliceOfDistinct(rapid.SampledFrom(all), rapid.ID)
 		receive := func(s *source, valid bool) {
 			w, needed := p.received(s, now)
@@ -98,9 +99,11 @@ func TestReferredPieceComesFromItsReceiver(t *testing.T) {
 		p.dispatch(now)
 		p.offer(other, all, now)
 		p.dispatch(now)
-		asked, spared := other, seed
+		asked := other
+		spared := seed
 		if !reachable {
-			asked, spared = seed, other
+			asked = seed
+			spared = other
 		}
 		if len(asked.queue) != 1 || !asked.queue[0].noReferral || len(spared.queue) != 0 {
 			t.Errorf("reachable=%v: the seed has requests %v and the receiver %v", reachable, seed.queue, other.queue)

@@ -21,7 +21,8 @@ type flow struct {
 func simulate(pieces, receivers int, rate float64) (took time.Duration, fromOrigin int) {
 	const step = 5 * time.Millisecond
 	start := time.Unix(0, 0)
-	plans, origin := make([]*plan, 1+receivers), newTransfer()
+	plans := make([]*plan, 1+receivers)
+	origin := newTransfer()
 	var flows []*flow
 	for to := 1; to <= receivers; to++ {
 		var all []int
@@ -56,7 +57,8 @@ func simulate(pieces, receivers int, rate float64) (took time.Duration, fromOrig
 			down[f.to]++
 		}
 		for _, f := range active {
-			f.arrived, f.heard = f.arrived+rate*step.Seconds()/float64(max(up[f.from], down[f.to])), now
+			f.arrived = f.arrived + rate*step.Seconds()/float64(max(up[f.from], down[f.to]))
+			f.heard = now
 			if f.arrived < trees.PieceSize {
 				continue
 			}

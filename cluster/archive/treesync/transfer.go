@@ -52,7 +52,9 @@ func (t *transfer) progress() Progress {
 func (t *transfer) setProgress(done, total, rate int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.done, t.total, t.rate = done, total, rate
+	t.done = done
+	t.total = total
+	t.rate = rate
 }
 
 // growth returns a channel that is closed when more pieces are available.
@@ -106,8 +108,10 @@ func (m *meter) rate(count int64, now time.Time) int64 {
 	const memory = 5 // seconds
 	elapsed := now.Sub(m.at).Seconds()
 	keep := memory / (memory + elapsed)
-	m.bytes, m.seconds = m.bytes*keep+float64(count-m.count), m.seconds*keep+elapsed
-	m.at, m.count = now, count
+	m.bytes = m.bytes*keep + float64(count-m.count)
+	m.seconds = m.seconds*keep + elapsed
+	m.at = now
+	m.count = count
 	if m.seconds <= 0 {
 		return 0
 	}

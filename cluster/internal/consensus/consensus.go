@@ -97,7 +97,8 @@ func (c *Node) config(terms chan bool) *raft.Config {
 // Open opens the log and starts raft. The library's goroutines run from here on; close ends them.
 func (c *Node) Open(o Options) error {
 	c.wire = newWire(o.Mesh, o.Dial, func() raft.ServerAddress { return address(c.id, o.Self()) })
-	c.trans, c.at = newTransport(c.wire, o.Resolve, c.timing, c.logger), o.At
+	c.trans = newTransport(c.wire, o.Resolve, c.timing, c.logger)
+	c.at = o.At
 	if err := c.start(o); err != nil {
 		return errors.Join(err, c.trans.Close())
 	}
@@ -131,7 +132,9 @@ func (c *Node) start(o Options) (err error) {
 	// What raft has restored is in the replica already, whatever raft has done since.
 	snapshot, _ := lastSnapshot(server)
 	c.replica.replay(d.Entries.Peek, snapshot, d.Last.Get().Applied)
-	c.raft, c.Log, c.terms = server, d, terms
+	c.raft = server
+	c.Log = d
+	c.terms = terms
 	c.leaders, c.closed = make(chan raft.Observation, 16), make(chan struct{})
 	c.transfers.tried = map[string]uint64{}
 	c.stop = sync.OnceValue(func() raft.Future { return server.Shutdown() })
@@ -217,7 +220,8 @@ func (w *waits) end() {
 // settle starts no more and waits for those that run, but not for ever.
 func (w *waits) settle(limit time.Duration) {
 	w.mu.Lock()
-	w.closed, w.idle = true, make(chan struct{})
+	w.closed = true
+	w.idle = make(chan struct{})
 	if w.n == 0 {
 		close(w.idle)
 	}

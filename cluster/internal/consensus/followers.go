@@ -75,11 +75,15 @@ func (f *followers) sending(id raft.ServerID, m *raft.AppendEntriesRequest, now 
 
 // confirm records that the follower's log matches the leader's up to the end of m.
 func (f *follower) confirm(m *raft.AppendEntriesRequest, now time.Time) {
-	has, term := m.PrevLogEntry, m.PrevLogTerm
+	has := m.PrevLogEntry
+	term := m.PrevLogTerm
 	if n := len(m.Entries); n > 0 {
-		has, term = m.Entries[n-1].Index, m.Entries[n-1].Term
+		has = m.Entries[n-1].Index
+		term = m.Entries[n-1].Term
 	}
-	f.agreed, f.match, f.took = now, max(f.match, has), f.took || term == f.term
+	f.agreed = now
+	f.match = max(f.match, has)
+	f.took = f.took || term == f.term
 }
 
 // look returns a server's status in the leader's term. had indicates that the server has entries

@@ -32,7 +32,9 @@ func TestWhoFollows(t *testing.T) {
 	for in := bufio.NewScanner(f); in.Scan(); {
 		line := strings.TrimSpace(in.Text())
 		if name, is := strings.CutPrefix(line, "# "); is {
-			title, know, had = name, newFollowers(Timing{RPC: 3 * time.Second, Commit: 250 * time.Millisecond}), strings.Contains(name, "had entries")
+			title = name
+			know = newFollowers(Timing{RPC: 3 * time.Second, Commit: 250 * time.Millisecond})
+			had = strings.Contains(name, "had entries")
 			continue
 		}
 		if line == "" {
@@ -55,15 +57,22 @@ func TestWhoFollows(t *testing.T) {
 			}
 			continue
 		}
-		m, answer, failure := &raft.AppendEntriesRequest{Term: term}, &raft.AppendEntriesResponse{Success: true}, error(nil)
+		m := &raft.AppendEntriesRequest{Term: term}
+		answer := &raft.AppendEntriesResponse{Success: true}
+		failure := error(nil)
 		switch what {
 		case "heartbeat":
 		case "entry":
-			m.PrevLogEntry, m.PrevLogTerm, m.Entries = 7, term-1, []*raft.Log{{Index: 8, Term: term}}
+			m.PrevLogEntry = 7
+			m.PrevLogTerm = term - 1
+			m.Entries = []*raft.Log{{Index: 8, Term: term}}
 		case "confirms":
-			m.PrevLogEntry, m.PrevLogTerm = 7, term-1
+			m.PrevLogEntry = 7
+			m.PrevLogTerm = term - 1
 		case "refuses":
-			m.PrevLogEntry, m.PrevLogTerm, answer.Success = 7, term-1, false
+			m.PrevLogEntry = 7
+			m.PrevLogTerm = term - 1
+			answer.Success = false
 		case "nothing":
 			failure = errors.New("i/o timeout")
 		default:

@@ -31,7 +31,8 @@ func (g *heartbeatGate) openUntil() (shut func()) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	close(g.opened)
-	g.open, g.opened = true, make(chan struct{})
+	g.open = true
+	g.opened = make(chan struct{})
 	return func() {
 		g.mu.Lock()
 		defer g.mu.Unlock()

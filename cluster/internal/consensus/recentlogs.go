@@ -49,9 +49,11 @@ func (r *recentLogs) StoreLogs(logs []*raft.Log) error {
 	for _, l := range logs {
 		// For example after a snapshot.
 		if n := len(r.entries); n > 0 && l.Index != r.entries[n-1].Index+1 {
-			r.entries, r.bytes = nil, 0
+			r.entries = nil
+			r.bytes = 0
 		}
-		r.entries, r.bytes = append(r.entries, new(*l)), r.bytes+len(l.Data)
+		r.entries = append(r.entries, new(*l))
+		r.bytes = r.bytes + len(l.Data)
 	}
 	old := 0
 	for ; old < len(r.entries)-1 && (len(r.entries)-old > recentEntries || r.bytes > recentBytes); old++ {
@@ -64,7 +66,8 @@ func (r *recentLogs) StoreLogs(logs []*raft.Log) error {
 // DeleteRange implements raft.LogStore.
 func (r *recentLogs) DeleteRange(first, last uint64) error {
 	r.mu.Lock()
-	r.entries, r.bytes = nil, 0
+	r.entries = nil
+	r.bytes = 0
 	r.mu.Unlock()
 	return r.LogStore.DeleteRange(first, last)
 }

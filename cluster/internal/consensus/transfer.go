@@ -39,10 +39,12 @@ func (c *Node) HandOver(ctx context.Context) error {
 	if c.raft.State() != raft.Leader || len(others) == 0 {
 		return nil
 	}
-	best, progress := others[0], uint64(0)
+	best := others[0]
+	progress := uint64(0)
 	for _, id := range others {
 		if f := c.follower(id); f.Reached && !f.Failed && f.Match >= progress {
-			best, progress = id, f.Match
+			best = id
+			progress = f.Match
 		}
 	}
 	return c.TransferTo(ctx, best)

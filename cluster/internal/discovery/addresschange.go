@@ -69,7 +69,8 @@ func (w *AddressWatcher) Run(ctx context.Context) error {
 
 // moved determines this machine's current address and reports whether it has changed.
 func (w *AddressWatcher) moved(ctx context.Context) bool {
-	was, toward := w.Locator.where.Get(), []string{}
+	was := w.Locator.where.Get()
+	toward := []string{}
 	for _, p := range w.Contacts.Others() {
 		toward = append(toward, p.Mesh)
 	}

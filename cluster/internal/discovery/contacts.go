@@ -54,10 +54,12 @@ func (c *Contacts) Run(ctx context.Context) error {
 			c.rejoin(lost[i:i+1], 1)
 		}
 	}
-	asked, patience := time.Now(), Leaderless*c.Heartbeat
+	asked := time.Now()
+	patience := Leaderless * c.Heartbeat
 	next := time.Now().Add(jitter(c.Rejoin))
 	for {
-		news, pause := c.Leader.Changed(), c.Heartbeat
+		news := c.Leader.Changed()
+		pause := c.Heartbeat
 		if c.Leader.Missing(time.Now()) == 0 {
 			pause = time.Until(next)
 		}

@@ -61,7 +61,10 @@ func (l *Locator) Self() fsm.Node { return l.SelfFor(l.State.View().Version()) }
 // SelfFor returns this node's registry entry in the form that the given state version accepts.
 func (l *Locator) SelfFor(version int) fsm.Node {
 	n := l.SelfNode()
-	n.ID, n.Mesh, n.Gossip, n.HTTP = l.ID, l.MeshAddr(), l.Address(l.Gossip.Bound), l.where.Get().At(n.HTTP)
+	n.ID = l.ID
+	n.Mesh = l.MeshAddr()
+	n.Gossip = l.Address(l.Gossip.Bound)
+	n.HTTP = l.where.Get().At(n.HTTP)
 	return fsm.FitNode(n, version)
 }
 

@@ -57,8 +57,12 @@ type Guard struct {
 // failed. Raft itself would go on: its heartbeats need no disk, so a leader would lead, and a follower answer, for ever without
 // taking a single change.
 func (g *Guard) WatchDisk(ctx context.Context) error {
-	next, longest := time.After(watchTick), watchTick
-	led, last, told, tried := false, time.Now(), time.Time{}, time.Time{}
+	next := time.After(watchTick)
+	longest := watchTick
+	led := false
+	last := time.Now()
+	told := time.Time{}
+	tried := time.Time{}
 	for {
 		select {
 		case <-ctx.Done():
@@ -69,9 +73,11 @@ func (g *Guard) WatchDisk(ctx context.Context) error {
 			led = g.Leader.IsLeader()
 			op, any := g.Raft.Log.Watch.Oldest(min(now.Sub(last), longest))
 			last = now
-			next, longest = time.After(watchTick), longestTick
+			next = time.After(watchTick)
+			longest = longestTick
 			if !any {
-				next, longest = time.After(restTick), watchTick // what is found then may have begun just now
+				next = time.After(restTick)
+				longest = watchTick // what is found then may have begun just now
 			}
 			switch {
 			case any && op.Age > g.DeadDisk:

@@ -65,7 +65,8 @@ func (g *Guard) moveToRoom(ctx context.Context) error {
 
 // successors lists the other reachable voters, highest applied index first.
 func (g *Guard) successors() []string {
-	now, applied := time.Now(), map[string]uint64{}
+	now := time.Now()
+	applied := map[string]uint64{}
 	ids := slices.DeleteFunc(g.Raft.Voters(), func(id string) bool {
 		m, _ := g.Gossip.Member(id)
 		index, ago, known := g.Gossip.Health.Progress(id, now)

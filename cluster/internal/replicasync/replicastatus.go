@@ -55,13 +55,18 @@ type replicaStatus struct {
 func (s *replicaStatus) agreed(now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.matched, s.differs, s.disputedAt, s.missed, s.failure = now, false, 0, 0, ""
+	s.matched = now
+	s.differs = false
+	s.disputedAt = 0
+	s.missed = 0
+	s.failure = ""
 }
 
 func (s *replicaStatus) outvoted() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.differs, s.disputedAt = true, 0
+	s.differs = true
+	s.disputedAt = 0
 }
 
 // disputed records a dispute at a mark, and reports whether it is new.
@@ -103,13 +108,17 @@ func (s *replicaStatus) check(node string) Result {
 	c := Result{State: OK, Matched: s.matched.Truncate(time.Second)}
 	switch {
 	case s.disputedAt != 0:
-		c.State, c.Alert = Disputed, message.New("cluster.replica_disputed", "node", node, "index", s.disputedAt)
+		c.State = Disputed
+		c.Alert = message.New("cluster.replica_disputed", "node", node, "index", s.disputedAt)
 	case s.differs && s.failure != "":
-		c.State, c.Alert = Differs, message.New("cluster.replica_repair_failed", "node", node, "error", s.failure)
+		c.State = Differs
+		c.Alert = message.New("cluster.replica_repair_failed", "node", node, "error", s.failure)
 	case s.differs:
-		c.State, c.Alert = Differs, message.New("cluster.replica_differs", "node", node)
+		c.State = Differs
+		c.Alert = message.New("cluster.replica_differs", "node", node)
 	case s.missed >= overdueIntervals:
-		c.State, c.Alert = Overdue, message.New("cluster.replica_overdue", "node", node)
+		c.State = Overdue
+		c.Alert = message.New("cluster.replica_overdue", "node", node)
 	case s.matched.IsZero():
 		c.State = Unchecked
 	}
@@ -120,7 +129,8 @@ func (s *replicaStatus) check(node string) Result {
 	}
 	if info, err := os.Stat(file); err == nil && time.Since(info.ModTime()) < repairAlertLife {
 		at := info.ModTime().UTC().Format(time.DateTime)
-		c.State, c.Alert = Repaired, message.New("cluster.replica_repaired", "node", node, "time", at, "file", file)
+		c.State = Repaired
+		c.Alert = message.New("cluster.replica_repaired", "node", node, "time", at, "file", file)
 	}
 	return c
 }

@@ -26,7 +26,8 @@ func perRoom(all []Standing) map[string]int {
 // voters. Ties go to the machine that has been stable longest, so that a flapping machine is chosen
 // last.
 func spread(all, standby []Standing) []Standing {
-	votes, left := perRoom(all), slices.Clone(standby)
+	votes := perRoom(all)
+	left := slices.Clone(standby)
 	var line []Standing
 	for len(left) > 0 {
 		next := 0
@@ -39,7 +40,8 @@ func spread(all, standby []Standing) []Standing {
 		if s.Room != "" {
 			votes[s.Room]++
 		}
-		line, left = append(line, s), slices.Delete(left, next, next+1)
+		line = append(line, s)
+		left = slices.Delete(left, next, next+1)
 	}
 	return line
 }

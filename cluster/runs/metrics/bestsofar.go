@@ -35,7 +35,8 @@ func (r *Run) MarkBestSoFar(all []Series) {
 			continue
 		}
 		for j := 0; j < len(all) && !s.BestSoFar; j++ {
-			other, rounding := &all[j], math.Abs(best)/100
+			other := &all[j]
+			rounding := math.Abs(best) / 100
 			if i != j && other.File != SystemFile && other.All.Min-rounding <= best && best <= other.All.Max+rounding {
 				s.BestSoFar = tracksBest(points(s), points(other), goal)
 			}
@@ -60,7 +61,9 @@ func staircase(points []Bucket, goal fsm.Goal) bool {
 func tracksBest(series, other []Bucket, goal fsm.Goal) bool {
 	tolerance := 0.501 * max(resolution(series), resolution(other))
 	near := func(a, b float64) bool { return math.Abs(a-b) <= tolerance }
-	best, before, latest := math.NaN(), math.NaN(), math.NaN()
+	best := math.NaN()
+	before := math.NaN()
+	latest := math.NaN()
 	improved, held := false, false
 	for _, p := range series {
 		if len(other) == 0 {

@@ -131,7 +131,8 @@ func readBig(tb testing.TB, dir string) float64 {
 	runtime.GC()
 	var before runtime.MemStats
 	runtime.ReadMemStats(&before)
-	most, stop := uint64(0), make(chan struct{})
+	most := uint64(0)
+	stop := make(chan struct{})
 	var watch sync.WaitGroup
 	watch.Go(func() {
 		tick := time.NewTicker(20 * time.Millisecond)

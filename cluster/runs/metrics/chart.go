@@ -69,7 +69,8 @@ func (r *Run) Between(s *Series, position func(formats.Point) float64, low, high
 	defer r.mu.RUnlock()
 	for _, p := range s.parts {
 		c, err := r.column(p)
-		from, to := p.skip, p.n
+		from := p.skip
+		to := p.n
 		if err == nil && !s.Unsorted && !s.erratic {
 			if from, err = c.search(func(p formats.Point) bool { return position(p) >= low }); err == nil {
 				to, err = c.search(func(p formats.Point) bool { return position(p) > high })
@@ -109,7 +110,8 @@ func joinDrawn(parts []drawn, want int, smoothing float64) []Bucket {
 		return parts[0].Buckets
 	}
 	var all []Bucket
-	before, mean := int64(0), math.NaN() // of the preceding pieces
+	before := int64(0)
+	mean := math.NaN() // of the preceding pieces
 	for _, p := range parts {
 		last := mean
 		for _, b := range p.Buckets {
@@ -120,7 +122,8 @@ func joinDrawn(parts []drawn, want int, smoothing float64) []Bucket {
 			b.End += before
 			all = append(all, b)
 		}
-		before, mean = before+p.N, last
+		before = before + p.N
+		mean = last
 	}
 	if len(all) <= want {
 		return all
@@ -172,7 +175,9 @@ func (c *column) smooth(buckets []Bucket, weight float64) error {
 	for i := range buckets {
 		b := &buckets[i]
 		if from := max(b.End-reach, c.skip); from > at {
-			at, sum, total = from, 0, 0
+			at = from
+			sum = 0
+			total = 0
 			if _, err := f.Seek(at*pointSize, io.SeekStart); err != nil {
 				return fmt.Errorf("smooth series: %w", err)
 			}
@@ -186,7 +191,8 @@ func (c *column) smooth(buckets []Bucket, weight float64) error {
 			}
 			for i := 16; i < len(data); i += pointSize {
 				if v := getFloat(data[i:]); formats.Finite(v) {
-					sum, total = sum*weight+v, total*weight+1
+					sum = sum*weight + v
+					total = total*weight + 1
 				}
 			}
 			at += n

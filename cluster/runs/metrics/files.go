@@ -38,7 +38,9 @@ func (d Dir) Find(context.Context) (found []runs.File, err error) {
 		return nil, fmt.Errorf("find metrics: %w", err)
 	}
 	defer root.Close()
-	seen, top, tops := 0, "", []string{"."}
+	seen := 0
+	top := ""
+	tops := []string{"."}
 	visit := func(name string, e fs.DirEntry, err error) error {
 		if err != nil {
 			if name == "." {

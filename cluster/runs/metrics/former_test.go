@@ -25,7 +25,8 @@ func TestFormerNames(t *testing.T) {
 		"Epoch 1 top acc: 0.5\nEpoch 2 acc: 0.25":   {},
 		"epoch 1 train: acc=0.9 | val: acc=0.8":     {},
 	} {
-		r, points := printed.NewReader(printed.Options{}), map[string]bool{}
+		r := printed.NewReader(printed.Options{})
+		points := map[string]bool{}
 		r.Feed([]byte(text+"\n"), func(key string, _ formats.Point) { points[key] = true })
 		var series []Series
 		for key := range points {

@@ -50,7 +50,8 @@ func (r *Run) Describe(a Attempt, start history.Start) {
 	defer r.mu.Unlock()
 	sameSave := cmp.Compare(start.Saved, r.start.Saved) == 0 && start.Offered == r.start.Offered
 	if a != r.attempt || !sameSave || start.Known != r.start.Known {
-		r.attempt, r.start = a, start
+		r.attempt = a
+		r.start = start
 		r.version++
 	}
 }
@@ -100,7 +101,8 @@ func (r *Run) makeHistory() (History, error) {
 	for i := range h.Series {
 		s := &h.Series[i]
 		for _, x := range s.spans {
-			s.File, h.Attempts = x.File, append(h.Attempts, x.Attempt)
+			s.File = x.File
+			h.Attempts = append(h.Attempts, x.Attempt)
 		}
 	}
 	slices.SortFunc(h.Attempts, func(a, b int) int { return b - a })
@@ -131,13 +133,17 @@ func (r *Run) join(superseded bool) (junction, error) {
 		}
 		e := cmp.Or(m.own, m.past)
 		p := history.Pair{Log: cmp.Or(logs[e.latestOf], e.latestOf), Named: e.Key == epochsKey, Result: formats.Worth(e.Key) <= 1}
-		p.Role, p.Printed = roleOf(e.Key), e.File == outputFile
+		p.Role = roleOf(e.Key)
+		p.Printed = e.File == outputFile
 		if m.past != nil {
-			p.Before, p.RowsBefore, p.Shift = read.curve(&m.past.Series, timeOf(&m.past.Series)), m.past.rows, m.past.shift
+			p.Before = read.curve(&m.past.Series, timeOf(&m.past.Series))
+			p.RowsBefore = m.past.rows
+			p.Shift = m.past.shift
 			p.UnplacedBefore = m.past.unplaced
 		}
 		if m.own != nil {
-			p.After, p.RowsAfter = read.curve(&m.own.Series, timeOf(&m.own.Series)), m.own.rows
+			p.After = read.curve(&m.own.Series, timeOf(&m.own.Series))
+			p.RowsAfter = m.own.rows
 			p.UnplacedAfter = m.own.unplaced
 		}
 		if isUnplaced := p.RowsBefore != "" && p.RowsAfter != ""; isUnplaced && printsPositions && p.Printed && !r.isRuled(e) {
@@ -232,7 +238,8 @@ func (r *Run) joinEntry(m matched, seam history.Seam, read *curveReader) (*entry
 		}
 		e.Unsorted = e.Unsorted || from.Unsorted
 		if getsPositions := e.rows == "" && from.rows != ""; !getsPositions {
-			e.erratic, e.Stepped = e.erratic || from.erratic, e.Stepped || from.Stepped
+			e.erratic = e.erratic || from.erratic
+			e.Stepped = e.Stepped || from.Stepped
 		}
 		e.extremes = append(e.extremes, from.extremes...)
 		at := int64(0)
@@ -259,7 +266,9 @@ func (r *Run) joinEntry(m matched, seam history.Seam, read *curveReader) (*entry
 		return nil, err
 	}
 	if seam.Rows > 0 {
-		e.rows, e.unplaced, shift = "", int64(e.All.N), history.Seam{}
+		e.rows = ""
+		e.unplaced = int64(e.All.N)
+		shift = history.Seam{}
 		e.erratic, e.Stepped = false, false
 	}
 	if err := add(m.own, max(seam.Skip, seam.Placed, seam.Rows), math.MaxUint32, shift); err != nil {
@@ -293,6 +302,7 @@ func (j *junction) filesLackPast() bool {
 	if fromOutput == nil || logged == nil || len(fromOutput.spans) < 2 {
 		return false
 	}
-	own, n := fromOutput.spans[len(fromOutput.spans)-1], int64(logged.All.N)
+	own := fromOutput.spans[len(fromOutput.spans)-1]
+	n := int64(logged.All.N)
 	return logged.spans[0].Attempt == own.Attempt && n > 1 && n >= own.N-1 && n <= own.N
 }

@@ -18,21 +18,27 @@ type matched struct{ past, own *entry }
 // start to a new directory, so paths need only be alike. logs maps the past's files to theirs.
 func match(past, own []*entry) (list []matched, logs map[string]string) {
 	own = slices.DeleteFunc(slices.Clone(own), func(e *entry) bool { return e.File == SystemFile })
-	partner, taken, logs := map[*entry]*entry{}, map[*entry]bool{}, map[string]string{}
+	partner := map[*entry]*entry{}
+	taken := map[*entry]bool{}
+	logs = map[string]string{}
 	for level, likeness := range []func(*entry) string{
 		func(e *entry) string { return e.latestOf },
 		func(e *entry) string { return withoutDigits(e.latestOf) },
 		func(e *entry) string { return logKind(e.File) },
 	} {
-		newest, used := map[[2]string]*entry{}, map[[2]string]bool{}
+		newest := map[[2]string]*entry{}
+		used := map[[2]string]bool{}
 		for _, e := range past {
 			id := [2]string{e.Key, likeness(e)}
-			newest[id], used[id] = e, used[id] || taken[e]
+			newest[id] = e
+			used[id] = used[id] || taken[e]
 		}
 		for _, e := range own {
 			// If one of several similar files goes on, the others are separate trainings.
 			if id := [2]string{e.Key, likeness(e)}; partner[e] == nil && newest[id] != nil && !used[id] {
-				partner[e], taken[newest[id]], used[id] = newest[id], true, true
+				partner[e] = newest[id]
+				taken[newest[id]] = true
+				used[id] = true
 				if level > 0 {
 					logs[newest[id].latestOf] = e.latestOf
 				}

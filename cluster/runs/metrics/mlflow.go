@@ -62,7 +62,9 @@ func (r *Run) lookAtStores(ctx context.Context, files []runs.File, now time.Time
 }
 
 func (r *Run) lookAtStore(ctx context.Context, deadline time.Time, store *mlflow.Store, now time.Time, complete bool) (bool, error) {
-	old, version, began := r.sources[store.Path], store.Version(), time.Now()
+	old := r.sources[store.Path]
+	version := store.Version()
+	began := time.Now()
 	isCurrent := old != nil && old.Identity == version && (!complete || old.Complete)
 	isResting := old != nil && !complete && now.Before(old.rest)
 	if isCurrent || isResting {
@@ -101,7 +103,9 @@ func (r *Run) lookAtStore(ctx context.Context, deadline time.Time, store *mlflow
 		notes = append(notes, formats.Note{Text: message.New("mlflow.damaged", "file", s.File, "reason", message.Clip(damage.Err.Error(), 100))})
 	}
 	r.mu.Lock()
-	s.Notes, s.Complete, s.rest = notes, complete, now.Add(min(10*time.Since(began), 10*liveStoreTime))
+	s.Notes = notes
+	s.Complete = complete
+	s.rest = now.Add(min(10*time.Since(began), 10*liveStoreTime))
 	// A write can follow a read within the resolution of file times, so a version counts as read only
 	// when a further read finds nothing.
 	foundNothing := values == 0 && !late && !damaged && !s.mlflow.Busy
@@ -119,9 +123,11 @@ func (r *Run) lookAtStore(ctx context.Context, deadline time.Time, store *mlflow
 // the previous source, if any, which knows the names of the series.
 func (r *Run) newStoreSource(store *mlflow.Store, previous *source) *source {
 	s := newSource(store.Path)
-	s.reader, s.mlflow = nil, new(storeReader)
+	s.reader = nil
+	s.mlflow = new(storeReader)
 	if previous != nil && previous.mlflow != nil {
-		s.mlflow.Reader, previous.mlflow = previous.mlflow.Reader, nil
+		s.mlflow.Reader = previous.mlflow.Reader
+		previous.mlflow = nil
 		s.mlflow.Rewind()
 	} else if attempt, is := r.files.(Dated); is {
 		s.mlflow.Since = attempt.Began()
@@ -132,7 +138,8 @@ func (r *Run) newStoreSource(store *mlflow.Store, previous *source) *source {
 // readStore adds the new values of a store to s, and returns their number.
 func (r *Run) readStore(ctx context.Context, s *source, store *mlflow.Store, complete bool) (values int, err error) {
 	// Lightning and the Trainer log the epoch as a metric, before or after the others of its step.
-	epochs, counted := map[float64]float64{}, map[string]bool{}
+	epochs := map[float64]float64{}
+	counted := map[string]bool{}
 	setEpochs := func() {
 		for name, points := range s.pending {
 			for i := range points {
@@ -154,7 +161,8 @@ func (r *Run) readStore(ctx context.Context, s *source, store *mlflow.Store, com
 		}
 		p := formats.Point{Step: v.Step, Epoch: math.NaN(), Wall: float64(v.Time.UnixMilli()) / 1000, Value: formats.Tidy(v.Value)}
 		if v.Counted {
-			counted[v.Name], p.Counter = true, v.Name
+			counted[v.Name] = true
+			p.Counter = v.Name
 		} else if v.Name == "epoch" && formats.Finite(p.Value) && len(epochs) < maxStoreEpochs {
 			epochs[p.Step] = p.Value
 		}

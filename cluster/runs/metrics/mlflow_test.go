@@ -283,7 +283,8 @@ func TestMLflowRowsThatAreDeleted(t *testing.T) {
 
 func TestMLflowReadsOverlapWithWrites(t *testing.T) {
 	for _, journal := range []string{"delete", "wal"} {
-		m, rows := newMLflow(t, journal), 1000
+		m := newMLflow(t, journal)
+		rows := 1000
 		id := m.start("x", "")
 		written := make(chan error, 1)
 		go func() {
@@ -333,7 +334,8 @@ func FuzzMLflowDatabase(f *testing.F) {
 		f.Add(at, []byte{0xff, 0xff})
 	}
 	f.Fuzz(func(t *testing.T, at uint, damage []byte) {
-		m, data := newMLflow(t, "files"), bytes.Clone(clean)
+		m := newMLflow(t, "files")
+		data := bytes.Clone(clean)
 		copy(data[at%uint(len(data)):], damage)
 		m.must(os.WriteFile(filepath.Join(m.dir, "mlflow.db"), data, 0o600))
 		if _, err := m.run.Update(t.Context(), m.now, true); err != nil {

@@ -89,7 +89,9 @@ func (r *Run) named(all []*entry, fromOutput bool) []Series {
 				*o = *e
 			} else if path.Base(o.File) == formats.TrainerState && e.All.From == o.All.From && e.All.To > o.All.To {
 				// The Trainer saves its state only with a checkpoint.
-				e.Key, e.File, e.of = o.Key, o.File, o.of
+				e.Key = o.Key
+				e.File = o.File
+				e.of = o.of
 				*o = *e
 			}
 			continue
@@ -137,7 +139,8 @@ func (r *Run) entries() []*entry {
 	var all []*entry
 	known := map[[2]string]*entry{}
 	for _, s := range files {
-		of, prefix := formats.WandbRunOf(s.File), ""
+		of := formats.WandbRunOf(s.File)
+		prefix := ""
 		if formats.IsEvents(s.File) {
 			of = path.Dir(s.File)
 			prefix = eventPrefix(of, events)
@@ -331,7 +334,8 @@ func distinguishWandb(list []*entry) (others []*entry) {
 		return list
 	}
 	others = slices.DeleteFunc(slices.Clone(list), func(e *entry) bool { return formats.IsWandb(e.File) })
-	runs, lowest := map[int]int{}, -1
+	runs := map[int]int{}
+	lowest := -1
 	for _, e := range list { // sorted by rank and time
 		rank, dir := formats.WandbSource(e.File)
 		if dir == "" {

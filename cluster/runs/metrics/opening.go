@@ -31,7 +31,8 @@ func (r *Run) placeOpening(all []*entry) {
 		}
 	}
 	for _, e := range all {
-		n, total := leading(e), int64(e.All.N)
+		n := leading(e)
+		total := int64(e.All.N)
 		isPrinted := found && e.File == outputFile
 		if n == 0 {
 			continue
@@ -43,7 +44,8 @@ func (r *Run) placeOpening(all []*entry) {
 			seam = history.Seam{Placed: n, At: positionBefore(first)}
 		}
 		s := e.Series
-		s.parts, s.unplaced = nil, 0
+		s.parts = nil
+		s.unplaced = 0
 		if r.extendBy(&s, e.parts, 0, n, seam) != nil || r.extendBy(&s, e.parts, n, total, history.Seam{}) != nil {
 			continue // drawing the series reports the error
 		}
@@ -67,7 +69,9 @@ func (r *Run) firstPosition(all []*entry) (first history.Point, attempt int, fou
 		}
 		p := read.curve(&e.Series, clock.estimate).At(e.unplaced)
 		if !found || cmp.Or(cmp.Compare(p.Wall, first.Wall), cmp.Compare(p.Step, first.Step)) < 0 {
-			first, attempt, found = p, e.spans[0].Attempt, true
+			first = p
+			attempt = e.spans[0].Attempt
+			found = true
 		}
 	}
 	return first, attempt, found && read.err == nil

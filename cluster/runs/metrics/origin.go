@@ -55,7 +55,8 @@ func (r *Run) SourceOf(s *Series, step, value float64) fsm.RowSource {
 	source := fsm.RowSource{File: s.File}
 	curve := (&curveReader{run: r}).curve(s, clock.latest)
 	for _, x := range s.spans {
-		source.Attempt, source.File = x.Attempt, x.File
+		source.Attempt = x.Attempt
+		source.File = x.File
 		if curve.At(x.N-1).Step >= step {
 			break
 		}
@@ -63,7 +64,9 @@ func (r *Run) SourceOf(s *Series, step, value float64) fsm.RowSource {
 	}
 	for _, x := range s.extremes {
 		if x.Value == value && x.Attempt == source.Attempt {
-			source.File, source.Line, source.End = x.File, x.Line.Number, x.Line.End
+			source.File = x.File
+			source.Line = x.Line.Number
+			source.End = x.Line.End
 			break
 		}
 	}

@@ -60,7 +60,8 @@ func TestBestSoFarIsRecognizedByItsValues(t *testing.T) {
 		p := newPlace(t)
 		p.write("log.csv", csvOf(c.columns...))
 		p.end()
-		all, got := p.run.Series(), ""
+		all := p.run.Series()
+		got := ""
 		p.run.MarkBestSoFar(all)
 		for _, s := range all {
 			if s.BestSoFar {

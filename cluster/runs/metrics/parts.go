@@ -33,7 +33,8 @@ func (r *Run) column(p part) (column, error) {
 // extend appends a part to a series.
 func (s *Series) extend(p part, all *Bucket, t trail) {
 	if len(s.parts) == 0 {
-		s.All, s.trail = *all, t
+		s.All = *all
+		s.trail = t
 	} else {
 		followsRows := int64(s.All.N) == s.unplaced // see placeOpening
 		s.Unsorted = s.Unsorted || (all.From < s.All.To && !followsRows)
@@ -52,8 +53,10 @@ func (r *Run) extendBy(s *Series, parts []part, from, to int64, shift history.Se
 			p.at = &shift.At
 			p.steps, p.epochs = 0, 0
 		}
-		p.steps, p.epochs = p.steps+shift.Steps, p.epochs+shift.Epochs
-		from, to = from-length, to-length
+		p.steps = p.steps + shift.Steps
+		p.epochs = p.epochs + shift.Epochs
+		from = from - length
+		to = to - length
 		if p.len() <= 0 {
 			continue
 		}
@@ -75,7 +78,8 @@ func (r *Run) supersede(s *Series, step float64) {
 	if s.All.To < step && s.All.From < step {
 		return
 	}
-	short, kept := *s, int64(0)
+	short := *s
+	kept := int64(0)
 	for _, p := range s.parts {
 		c, err := r.column(p)
 		if err != nil {
@@ -95,7 +99,8 @@ func (r *Run) supersede(s *Series, step float64) {
 // follow appends what a file has of a series. A file that was begun later and starts in the middle
 // of the series is that of a resumed program.
 func (r *Run) follow(s *Series, k *key, from *source) {
-	own, file := part{column: k.Column, n: k.N}, from.File
+	own := part{column: k.Column, n: k.N}
+	file := from.File
 	if from.clockCounts(k) {
 		own.clock = r.clocks[file]
 	}
@@ -105,7 +110,8 @@ func (r *Run) follow(s *Series, k *key, from *source) {
 		}
 	}
 	s.extend(own, &k.All.Bucket, k.Trail)
-	s.Unsorted, s.erratic = s.Unsorted || k.Unsorted, s.erratic || k.Erratic
+	s.Unsorted = s.Unsorted || k.Unsorted
+	s.erratic = s.erratic || k.Erratic
 	s.Stepped = s.Stepped || k.Stepped
 	if k.All.Finite > 0 {
 		s.extremes = append(s.extremes, extreme{k.All.Min, r.attempt.Number, file, k.MinLine}, extreme{k.All.Max, r.attempt.Number, file, k.MaxLine})
@@ -125,7 +131,8 @@ func (r *Run) points(s *Series, from, to int64) ([]Bucket, error) {
 			return nil, err
 		}
 		list = append(list, read.list...)
-		from, to = from-p.len(), to-p.len()
+		from = from - p.len()
+		to = to - p.len()
 	}
 	return list, nil
 }
@@ -144,7 +151,8 @@ type curveReader struct {
 type stepTime func(c clock, step float64) float64
 
 func (cr *curveReader) curve(s *Series, time stepTime) history.Curve {
-	parts, blocks := s.parts, map[[2]int64][]history.Point{}
+	parts := s.parts
+	blocks := map[[2]int64][]history.Point{}
 	curve := history.Curve{At: func(i int64) history.Point {
 		at := 0
 		for ; i >= parts[at].len(); at++ {

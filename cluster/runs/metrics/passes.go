@@ -49,9 +49,11 @@ type passFinder struct {
 
 // add takes the next point of a file. In the output, its line begins at offset.
 func (f *passFinder) add(name string, p *formats.Point, offset int64) {
-	at, inEpochs := p.Epoch, true
+	at := p.Epoch
+	inEpochs := true
 	if math.IsNaN(at) {
-		at, inEpochs = p.Step, false
+		at = p.Step
+		inEpochs = false
 	}
 	if isPlaced := inEpochs || p.Counter == ""; isPlaced && formats.Finite(at) {
 		if at < f.previous {
@@ -82,7 +84,9 @@ func (f *passFinder) consider(name string, first Pass, inEpochs bool) {
 	}
 	isBetter := fitness > f.fitness || fitness == fitLoss
 	if isBetter && (inEpochs || fitness > fitOther) {
-		f.lead, f.fitness, f.inEpochs = name, fitness, inEpochs
+		f.lead = name
+		f.fitness = fitness
+		f.inEpochs = inEpochs
 		f.list = []Pass{first}
 	}
 }
@@ -126,7 +130,8 @@ func (f *passFinder) follow(at, wall float64) {
 	if at > current.Last {
 		current.Advances++
 	}
-	current.First, current.Last = min(current.First, at), at
+	current.First = min(current.First, at)
+	current.Last = at
 	if formats.Finite(wall) {
 		current.Ended = wall
 		if current.Began == 0 {
@@ -137,7 +142,8 @@ func (f *passFinder) follow(at, wall float64) {
 
 // passes returns the passes of a file with the given series.
 func (f *passFinder) passes(keys []key) []Pass {
-	list, end := slices.Clone(f.list), f.sum
+	list := slices.Clone(f.list)
+	end := f.sum
 	for i := range slices.Backward(list) {
 		list[i].Sum, end = end-list[i].Sum, list[i].Sum
 	}

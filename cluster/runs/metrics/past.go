@@ -98,7 +98,8 @@ func (r *Run) Continue(earlier *Run, tag string, partial bool) error {
 	}
 	p, err := earlier.copyHistory(dir)
 	if err == nil {
-		p.Tag, p.Partial = tag, p.Partial || partial
+		p.Tag = tag
+		p.Partial = p.Partial || partial
 		p.Boot = proc.BootID()
 		err = writeIndex(dir, p)
 	}
@@ -172,14 +173,16 @@ func (r *Run) copyHistory(dir string) (*past, error) {
 	}
 	output := cmp.Or(r.sources[outputFile], &source{})
 	p := &past{FromZero: output.FromZero, Former: r.formerNames(), Forms: union(output.Forms), Placed: output.Placed}
-	p.Strides, p.Occasional = output.Strides, r.isOccasional()
+	p.Strides = output.Strides
+	p.Occasional = r.isOccasional()
 	if r.past != nil {
 		p.Strides = cmp.Or(p.Strides, r.past.Strides)
 		p.Forms = union(p.Forms, r.past.Forms)
 		p.Placed = p.Placed || r.past.Placed
 	}
 	if r.past != nil && j.continuation != history.StartedOver {
-		p.Attempts, p.Partial = slices.Clone(r.past.Attempts), r.past.Partial
+		p.Attempts = slices.Clone(r.past.Attempts)
+		p.Partial = r.past.Partial
 		p.FromZero = p.FromZero || r.past.FromZero
 	}
 	p.CutShort = j.cutShort
@@ -192,7 +195,9 @@ func (r *Run) copyHistory(dir string) (*past, error) {
 		if err := r.copyEntry(e, &x, &column{dir: dir, id: x.Column}); err != nil {
 			return nil, err
 		}
-		x.Counter, x.Stepped, x.Shift = e.rows, e.Stepped, cmp.Or(e.parts[len(e.parts)-1].steps, e.shift)
+		x.Counter = e.rows
+		x.Stepped = e.Stepped
+		x.Shift = cmp.Or(e.parts[len(e.parts)-1].steps, e.shift)
 		x.Unplaced = e.unplaced
 		x.Extremes = slices.DeleteFunc(slices.Clone(e.extremes), func(x extreme) bool { return x.Value != e.All.Min && x.Value != e.All.Max })
 		p.Entries = append(p.Entries, x)
@@ -227,7 +232,8 @@ func (r *Run) copyEntry(e *entry, to *pastEntry, into *column) error {
 // extended returns the clock with the sightings of a part that concern some of its points. Points
 // before the part's first sighting are spread over the time since began.
 func (c clock) extended(p part, points []formats.Point, began float64) clock {
-	first, last := points[0].Step-p.steps, points[len(points)-1].Step-p.steps
+	first := points[0].Step - p.steps
+	last := points[len(points)-1].Step - p.steps
 	if len(p.clock) == 0 || !math.IsNaN(points[0].Wall) {
 		return c
 	}

@@ -32,12 +32,16 @@ func (r *Run) Peaks(all []Series, key string, goal fsm.Goal) ([]Peak, error) {
 	}
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	s, losses := &all[i], trainingLoss(all, &all[i])
-	read, scored := curveReader{run: r}, clock.latest
+	s := &all[i]
+	losses := trainingLoss(all, &all[i])
+	read := curveReader{run: r}
+	scored := clock.latest
 	if losses.All.N > 0 && s.All.To > losses.All.To { // a loss at the step of a score is the next batch's
 		scored = clock.opened
 	}
-	best, score, loss := s.All.Max, read.curve(s, scored), read.curve(losses, clock.latest)
+	best := s.All.Max
+	score := read.curve(s, scored)
+	loss := read.curve(losses, clock.latest)
 	if goal == fsm.Min {
 		best = s.All.Min
 	}
@@ -56,7 +60,8 @@ func (r *Run) Peaks(all []Series, key string, goal fsm.Goal) ([]Peak, error) {
 			if p := own.At(i); p.Value == best {
 				peak := Peak{Attempt: x.Attempt}
 				if formats.Finite(p.Wall) {
-					peak.At, peak.Window = p.Wall, windowOf(i)
+					peak.At = p.Wall
+					peak.Window = windowOf(i)
 				}
 				// A lone value, as in a summary, does not show how often the weights change.
 				if isAlone := s.All.N == 1 && losses.All.N <= 1; isAlone && !peak.Window.Observed {

@@ -33,7 +33,9 @@ func (r *Run) adoptRules() (changed bool, err error) {
 }
 
 func (r *Run) setRules(rules []string) {
-	r.rules, r.parsed, r.ruled = rules, printed.ParseRules(rules), printed.RuledMetrics(rules)
+	r.rules = rules
+	r.parsed = printed.ParseRules(rules)
+	r.ruled = printed.RuledMetrics(rules)
 }
 
 // isRuled reports whether a series was read by a rule.
@@ -42,7 +44,8 @@ func (r *Run) isRuled(e *entry) bool { return e.File == outputFile && slices.Con
 // shown removes the series that rules replace, and either those that were guessed from the output
 // or, if fromOutput is set or there are no others, those of the files.
 func (r *Run) shown(all []*entry, fromOutput bool) []*entry {
-	ruled, measured := map[string]bool{}, false
+	ruled := map[string]bool{}
+	measured := false
 	for _, e := range all {
 		ruled[e.Key] = ruled[e.Key] || r.isRuled(e)
 		measured = measured || (e.File != SystemFile && e.File != outputFile)

@@ -155,9 +155,12 @@ func (k *key) sum(points []formats.Point) {
 		k.noteLine(p)
 		switch b := bucketOf(p); {
 		case k.N == 0:
-			k.All.Bucket, k.Counter = b, p.Counter
+			k.All.Bucket = b
+			k.Counter = p.Counter
 		case p.Counter == "" && k.Counter != "":
-			k.Counter, k.Unplaced, k.Stepped = "", k.N, false
+			k.Counter = ""
+			k.Unplaced = k.N
+			k.Stepped = false
 			k.All.add(&b)
 		default:
 			if p.Counter != k.Counter {
@@ -168,7 +171,8 @@ func (k *key) sum(points []formats.Point) {
 			k.All.add(&b)
 		}
 		k.Stepped = k.Stepped || math.IsNaN(p.Epoch) || math.Abs(p.Step-p.Epoch) > 1
-		k.N, k.epoch = k.N+1, p.Epoch
+		k.N = k.N + 1
+		k.epoch = p.Epoch
 		k.Head.see(p.Value)
 		k.Trail.see(p)
 	}
@@ -279,10 +283,18 @@ func (s *source) publish() {
 	if told == nil {
 		return
 	}
-	s.FromZero, s.Forms, s.Mistaken = told.FromZero, told.Forms, told.Mistaken
-	s.Placed, s.Strides, s.Repeats, s.Seeds = told.Placed, told.Strides, told.Repeats, told.Seeds
+	s.FromZero = told.FromZero
+	s.Forms = told.Forms
+	s.Mistaken = told.Mistaken
+	s.Placed = told.Placed
+	s.Strides = told.Strides
+	s.Repeats = told.Repeats
+	s.Seeds = told.Seeds
 	s.OnlyEvaluates = told.OnlyEvaluates
-	s.Kind, s.Rows, s.Notes, s.Dropped = told.Kind, told.Rows, told.Notes, told.Dropped
+	s.Kind = told.Kind
+	s.Rows = told.Rows
+	s.Notes = told.Notes
+	s.Dropped = told.Dropped
 	s.told = nil
 }
 
@@ -303,7 +315,8 @@ func (s *source) add(name string, p formats.Point) {
 	if s.stamped && len(s.marks) > 0 {
 		p.Wall = s.marks[0].at
 	}
-	p.Line, s.step = s.line, p.Step
+	p.Line = s.line
+	s.step = p.Step
 	s.finder.add(name, &p, s.lineStart)
 	s.pending[name] = append(s.pending[name], p)
 	s.waiting++
@@ -328,7 +341,8 @@ func (s *source) feedMarked(data []byte, sink formats.Sink) {
 			n = s.marks[0].end - s.Offset
 		}
 		s.feed(data[:n], sink)
-		s.Offset, data = s.Offset+n, data[n:]
+		s.Offset = s.Offset + n
+		data = data[n:]
 		if reachesMark && !s.stamped && formats.Finite(s.step) {
 			s.seen = append(s.seen, sighted{Step: s.step, At: s.marks[0].at})
 		}

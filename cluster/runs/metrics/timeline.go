@@ -96,7 +96,8 @@ func (r *Run) readTimeline(ctx context.Context) {
 func (r *Run) addTimeline(entries []timelineEntry) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	t, seen := &r.timeline, map[string][]sighted{}
+	t := &r.timeline
+	seen := map[string][]sighted{}
 	for _, e := range entries {
 		switch last := len(t.rests) - 1; {
 		case e.Replaced:

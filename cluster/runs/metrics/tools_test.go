@@ -144,7 +144,8 @@ func TestTextAsPeopleSaveIt(t *testing.T) {
 		var b strings.Builder
 		for _, c := range []byte(text) {
 			pair := [2]byte{}
-			pair[high], pair[low] = 0, c
+			pair[high] = 0
+			pair[low] = c
 			b.Write(pair[:])
 		}
 		return b.String()

@@ -46,7 +46,8 @@ func (t *trail) add(o trail) {
 	if t.Tail == 0 {
 		t.Since = o.Since
 	}
-	t.Tail, t.Infinite = t.Tail+o.Tail, t.Infinite || o.Infinite
+	t.Tail = t.Tail + o.Tail
+	t.Infinite = t.Infinite || o.Infinite
 }
 
 // judge decides which series have diverged, and sets Since, LastStep and Gaps.
@@ -63,16 +64,21 @@ func judge(all []Series) {
 		splits = metricname.Splits(names)
 		for i := range all {
 			if t := all[i].trail; t.Finite && t.Tail <= t.Widest && metricname.IsLoss(names[i]) {
-				w.loss, w.training = true, w.training || !splits[i].HeldOut()
+				w.loss = true
+				w.training = w.training || !splits[i].HeldOut()
 			}
 		}
 	}
 	for i := range all {
 		s := &all[i]
-		s.Since, s.LastStep, s.Gaps = math.NaN(), s.All.To, int64(s.All.N-s.All.Finite)
+		s.Since = math.NaN()
+		s.LastStep = s.All.To
+		s.Gaps = int64(s.All.N - s.All.Finite)
 		switch {
 		case s.trail.Tail > 0 && s.diverged(all, splits[i], w):
-			s.Since, s.Gaps, s.All.Last = s.trail.Since, s.Gaps-s.trail.Tail, math.NaN()
+			s.Since = s.trail.Since
+			s.Gaps = s.Gaps - s.trail.Tail
+			s.All.Last = math.NaN()
 		case s.trail.Finite:
 			s.LastStep = s.trail.Last
 		}
@@ -85,7 +91,8 @@ type finiteLosses struct{ loss, training bool }
 // diverged reports whether the values at the end of a series are a divergence. Many scripts write
 // NaN for "not measured in this row".
 func (s *Series) diverged(all []Series, split metricname.Split, w finiteLosses) bool {
-	t, loss := s.trail, metricname.IsLoss(s.Key)
+	t := s.trail
+	loss := metricname.IsLoss(s.Key)
 	switch {
 	case !t.Finite:
 		return loss && !w.loss && !split.HeldOut()

@@ -35,14 +35,18 @@ func (c *Checkpoints) Pending() bool { return !c.settles.IsZero() }
 // Only the highest grade among the files counts, because a program that writes both weights and a
 // full state resumes from the latter.
 func (c *Checkpoints) Observe(files []runs.File, now time.Time) (runs.File, bool) {
-	series, grades, top := map[string]runs.File{}, map[string]grade{}, unrelated
+	series := map[string]runs.File{}
+	grades := map[string]grade{}
+	top := unrelated
 	for _, f := range files {
 		g := gradeOf(f.Path)
 		if g < note {
 			continue
 		}
 		if p := Pattern(f.Path); f.Size > 0 && !f.Modified.Before(series[p].Modified) {
-			series[p], grades[p], top = f, g, max(top, g)
+			series[p] = f
+			grades[p] = g
+			top = max(top, g)
 		}
 	}
 	var newest runs.File
@@ -61,7 +65,8 @@ func (c *Checkpoints) Observe(files []runs.File, now time.Time) (runs.File, bool
 	c.series = series
 	switch {
 	case newest.Path != "":
-		c.newest, c.settles = newest, settles
+		c.newest = newest
+		c.settles = settles
 	case c.Pending() && !settles.IsZero(): // another file of the same save
 		c.settles = settles
 	}
@@ -86,7 +91,8 @@ func (c *Checkpoints) patience(p string, series map[string]runs.File) (wait time
 		return firstSave // the first save does not show how many files it has
 	}
 	for q, partner := range c.series {
-		gap, lag := partner.Modified.Sub(was.Modified), series[p].Modified.Sub(series[q].Modified)
+		gap := partner.Modified.Sub(was.Modified)
+		lag := series[p].Modified.Sub(series[q].Modified)
 		// A partner that is closer to the new file than to the old one started this save.
 		if gap > 0 && gap <= pairGap+writingTime(partner) && lag > gap+gap/4 {
 			wait = max(wait, 2*gap+setGap)

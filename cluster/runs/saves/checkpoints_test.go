@@ -80,7 +80,8 @@ func TestCheckpoints(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var watch Checkpoints
 			var got []string
-			files, start := map[string]runs.File{}, time.Unix(1e9, 0)
+			files := map[string]runs.File{}
+			start := time.Unix(1e9, 0)
 			for second := range 60 {
 				now := start.Add(time.Duration(second) * time.Second)
 				if f, ok := watch.Observe(slices.Collect(maps.Values(files)), now); ok {

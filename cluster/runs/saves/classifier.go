@@ -15,7 +15,9 @@ func (Classifier) Traits(name string) runs.Traits {
 	if t.Media {
 		return t
 	}
-	t.Text, t.Stream, t.Group = IsText(name), IsStream(name), Database(name)
+	t.Text = IsText(name)
+	t.Stream = IsStream(name)
+	t.Group = Database(name)
 	t.Appended = (t.Text && !hasExt(name, ".json")) || (t.Stream && t.Group == "")
 	t.Appended = t.Appended || name == runs.ProcessesFile // its copy must keep up with the output
 	t.Checkpoint = !t.Text && IsCheckpoint(name)

@@ -187,7 +187,9 @@ func checkNumpy(f *io.SectionReader, header int64) Format {
 
 // checkJSON only balances brackets, because Python writes NaN, and some logs have a value per line.
 func checkJSON(f *io.SectionReader) Format {
-	depth, quoted, escaped := 0, false, false
+	depth := 0
+	quoted := false
+	escaped := false
 	for in := bufio.NewReader(f); ; {
 		c, err := in.ReadByte()
 		switch {
@@ -196,7 +198,8 @@ func checkJSON(f *io.SectionReader) Format {
 		case escaped:
 			escaped = false
 		case quoted:
-			escaped, quoted = c == '\\', c != '"'
+			escaped = c == '\\'
+			quoted = c != '"'
 		case c == '"':
 			quoted = true
 		case c == '{' || c == '[':

@@ -58,7 +58,8 @@ func TestEveryTruncationIsTorn(t *testing.T) {
 const png = "\x89PNG\r\n\x1a\n\x00\x00\x00\x02IDATxxsum.\x00\x00\x00\x00IENDsum."
 
 func TestUnusualFilesAreNotTorn(t *testing.T) {
-	archive, padding := torchFile(t, "0", "1"), strings.Repeat("x", 1<<17)
+	archive := torchFile(t, "0", "1")
+	padding := strings.Repeat("x", 1<<17)
 	for name, content := range map[string]string{
 		"step_1/__0_0.distcp": archive + archive + padding,
 		"shards.pt":           "PK\x03\x04" + padding + archive[len(archive)-22:],

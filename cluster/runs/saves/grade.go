@@ -57,7 +57,8 @@ func gradeOf(name string) grade {
 		return unrelated
 	}
 	dir, base := path.Split(name)
-	parent, text := path.Base(dir), IsText(base)
+	parent := path.Base(dir)
+	text := IsText(base)
 	_, holds := splitExt(base)
 	explicit := mentions(base, "checkpoint", "ckpt") && !text
 	data := !explicit && mentions(base, "pred", "feat", "embed", "logit", "sample", "cache", "config", "args", "metric", "result")

@@ -68,7 +68,9 @@ func operand(op byte) (fixed, length, lines int, known bool) {
 // walkPickle follows the opcodes of a pickle and seeks over its data. storage, if not nil, receives
 // the keys of the tensors that torch.save stores outside the pickle.
 func walkPickle(f *io.SectionReader, storage func(key string)) Format {
-	in, at, key := bufio.NewReader(f), int64(0), ""
+	in := bufio.NewReader(f)
+	at := int64(0)
+	key := ""
 	for range maxOpcodes {
 		op, err := in.ReadByte()
 		if err != nil {
@@ -85,7 +87,8 @@ func walkPickle(f *io.SectionReader, storage func(key string)) Format {
 			if err == io.EOF {
 				return Torn
 			}
-			known, at = known && err == nil, at+int64(len(line))
+			known = known && err == nil
+			at = at + int64(len(line))
 		}
 		size := binary.LittleEndian.Uint64(number[:])
 		switch {

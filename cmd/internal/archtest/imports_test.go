@@ -51,7 +51,8 @@ func readDiagram(t *testing.T) diagram {
 func (d diagram) find(pkg string) (found entry, ok bool) {
 	for _, e := range d {
 		if (e.dir == pkg || (e.subtree && within(pkg, e.dir))) && len(e.dir) > len(found.dir) {
-			found, ok = e, true
+			found = e
+			ok = true
 		}
 	}
 	return found, ok
@@ -67,7 +68,8 @@ func (d diagram) allows(from, to string) bool {
 func TestDiagramCoversEveryPackage(t *testing.T) {
 	d := readDiagram(t)
 	_, all := parseAll(t)
-	used, seen := map[entry]bool{}, map[string]bool{}
+	used := map[entry]bool{}
+	seen := map[string]bool{}
 	for _, s := range all {
 		e, ok := d.find(s.pkg)
 		if !ok && !seen[s.pkg] {

@@ -151,7 +151,8 @@ func (o *overlay) lower(source string, user *account.Account) (string, error) {
 		if err := o.ids.bind(dir, at, o.Owner, user); err != nil {
 			return "", cmp.Or(o.err, err)
 		}
-		o.helpers, dir = append(o.helpers, at), o.open(at)
+		o.helpers = append(o.helpers, at)
+		dir = o.open(at)
 	}
 	// An overlay reads its layers with the permissions of whoever mounted it. A file server may deny
 	// root, a stub would disclose any file that is put in its place, and a mapping any private file
@@ -189,7 +190,8 @@ func (l *Layer) relink(layer, sub string) error {
 	if err != nil {
 		return err
 	}
-	top, record := filepath.Join(layer, sub), bufio.NewWriter(file)
+	top := filepath.Join(layer, sub)
+	record := bufio.NewWriter(file)
 	err = filepath.WalkDir(top, func(file string, d fs.DirEntry, err error) error {
 		if err != nil || d.Type() != fs.ModeSymlink {
 			return err

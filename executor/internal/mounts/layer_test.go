@@ -44,7 +44,8 @@ print(time.perf_counter() - start, end="")`
 // reading them directly: from the disk, from memory through a new layer, and in a later epoch.
 func BenchmarkLayerReads(b *testing.B) {
 	inNamespace(b)
-	python, source := needs.Python(b, "sys"), b.TempDir()
+	python := needs.Python(b, "sys")
+	source := b.TempDir()
 	for i := range 200_000 {
 		dir := filepath.Join(source, strconv.Itoa(i/1000))
 		must(b, os.MkdirAll(dir, 0o755))

@@ -171,7 +171,8 @@ func (t *tree) cover(dir, except string, lenient bool) error {
 	if err != nil {
 		return err
 	}
-	t.own[dir], t.covers = true, append(t.covers, top)
+	t.own[dir] = true
+	t.covers = append(t.covers, top)
 	if err := fill(pathOf(top), old, entries, except); err != nil || dir != "/" {
 		return err
 	}
@@ -203,7 +204,8 @@ func fill(dir string, old *os.File, entries []fs.DirEntry, except string) error 
 		if e.Name() == except {
 			continue
 		}
-		from, to := pathOf(old)+"/"+e.Name(), dir+"/"+e.Name()
+		from := pathOf(old) + "/" + e.Name()
+		to := dir + "/" + e.Name()
 		if e.Type() == fs.ModeSymlink {
 			if link, err := os.Readlink(from); err == nil {
 				if err := os.Symlink(link, to); err != nil {

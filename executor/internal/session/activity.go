@@ -40,12 +40,14 @@ func (a *activity) use(now time.Time) {
 func (a *activity) transfer(now time.Time, n int) {
 	a.mu.Lock()
 	if now.Sub(a.window) >= quietWindow {
-		a.window, a.bytes = now, 0
+		a.window = now
+		a.bytes = 0
 	}
 	a.bytes += n
 	busy := a.bytes >= quietBytes
 	if busy {
-		a.window, a.bytes = now, 0
+		a.window = now
+		a.bytes = 0
 	}
 	a.mu.Unlock()
 	if busy {

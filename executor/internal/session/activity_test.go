@@ -8,7 +8,8 @@ import (
 
 func TestHeartbeatsAreNotActivity(t *testing.T) {
 	var report strings.Builder
-	a, now := &activity{report: &report}, time.Unix(1e9, 0)
+	a := &activity{report: &report}
+	now := time.Unix(1e9, 0)
 	for range 720 { // an hour of an idle editor
 		now = now.Add(5 * time.Second)
 		a.transfer(now, 80)

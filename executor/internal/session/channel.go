@@ -139,7 +139,8 @@ func (c *channel) requestTerminal(payload []byte) bool {
 	if err != nil {
 		return false
 	}
-	c.terminal, c.env = t, c.env.with("SSH_TTY", t.slave.Name())
+	c.terminal = t
+	c.env = c.env.with("SSH_TTY", t.slave.Name())
 	if t.name != "" {
 		c.env = c.env.with("TERM", t.name)
 	}

@@ -60,7 +60,8 @@ func (e environment) activated(ctx context.Context) environment {
 	// A NUL ends what the scripts print. Not every image has an env with -0.
 	const show = `printf '\0'; exec cat /proc/self/environ`
 	cmd := exec.CommandContext(ctx, "/bin/sh", filepath.Join(dir, "session"), "sh", "-c", show)
-	cmd.Env, cmd.WaitDelay = e, time.Second
+	cmd.Env = e
+	cmd.WaitDelay = time.Second
 	out, _ := cmd.Output() // a script's background process may hold the output open
 	for _, entry := range strings.Split(string(out), "\x00")[1:] {
 		if name, value, ok := strings.Cut(entry, "="); ok {

@@ -54,14 +54,16 @@ func (s *server) forwardLocal(ctx context.Context, request ssh.NewChannel) {
 	if request.ChannelType() == directTCP {
 		var to tcpForward
 		err = ssh.Unmarshal(request.ExtraData(), &to)
-		network, address = "tcp", tcpAddress{to.Host, to.Port}.String()
+		network = "tcp"
+		address = tcpAddress{to.Host, to.Port}.String()
 	} else {
 		var to struct {
 			Path     string
 			Reserved []byte `ssh:"rest"`
 		}
 		err = ssh.Unmarshal(request.ExtraData(), &to)
-		network, address = "unix", to.Path
+		network = "unix"
+		address = to.Path
 	}
 	var conn net.Conn
 	if err == nil {

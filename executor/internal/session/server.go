@@ -49,7 +49,8 @@ func (s *server) run(ending context.Context, conn net.Conn, seed []byte) error {
 	if err != nil {
 		return err
 	}
-	s.ended, s.listeners = make(chan struct{}), map[string][]net.Listener{}
+	s.ended = make(chan struct{})
+	s.listeners = map[string][]net.Listener{}
 	defer afterEnd(ending, EndDelay, func() { close(s.ended) })()
 	defer afterEnd(ending, EndDelay+noticeTime, func() { _ = conn.Close() })()
 	sshConn, channels, requests, err := ssh.NewServerConn(conn, config)
@@ -60,7 +61,8 @@ func (s *server) run(ending context.Context, conn net.Conn, seed []byte) error {
 		return fmt.Errorf("SSH handshake: %w", err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	s.conn, s.closed = sshConn, ctx.Done()
+	s.conn = sshConn
+	s.closed = ctx.Done()
 	s.work.Go(func() { s.handleGlobal(ctx, requests) })
 	for request := range channels {
 		s.work.Go(func() { s.open(ctx, request) })

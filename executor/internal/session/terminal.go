@@ -99,7 +99,9 @@ func applyModes(t *unix.Termios, modes []byte) {
 		ssh.VSTOP: unix.VSTOP, ssh.VSUSP: unix.VSUSP, ssh.VREPRINT: unix.VREPRINT,
 		ssh.VWERASE: unix.VWERASE, ssh.VLNEXT: unix.VLNEXT, ssh.VDISCARD: unix.VDISCARD,
 	}
-	in, local, out := &t.Iflag, &t.Lflag, &t.Oflag
+	in := &t.Iflag
+	local := &t.Lflag
+	out := &t.Oflag
 	flags := map[uint8]struct {
 		field *uint32
 		bit   uint32
@@ -122,7 +124,8 @@ func applyModes(t *unix.Termios, modes []byte) {
 	)
 	t.Iflag |= unix.IUTF8 // so that backspace erases a whole character, unless the client objects
 	for ; len(modes) >= size && modes[0] != 0 && modes[0] < undefined; modes = modes[size:] {
-		opcode, value := modes[0], binary.BigEndian.Uint32(modes[1:])
+		opcode := modes[0]
+		value := binary.BigEndian.Uint32(modes[1:])
 		if i, ok := characters[opcode]; ok {
 			t.Cc[i] = uint8(value)
 			if value == disabled {

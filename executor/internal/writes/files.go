@@ -86,7 +86,8 @@ func (s *fileSet) addInherited(dir string) bool {
 // thin stops following at least half of the files.
 func (s *fileSet) thin() {
 	s.settled = s.outside()
-	kept, hasOne := 0, map[string]bool{}
+	kept := 0
+	hasOne := map[string]bool{}
 	for id, f := range s.followed {
 		dir := filepath.Dir(f.path)
 		if kept >= maxFollowed/2 || (hasOne[dir] && !f.isLarge) {

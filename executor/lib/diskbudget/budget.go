@@ -113,7 +113,8 @@ func (b *Budget) Room(u Use) int64 {
 	defer b.mu.Unlock()
 	var wanted int64
 	for demand, bytes := range b.demands {
-		keep, wanted = max(keep, d.Keep(demand.use)), wanted+bytes
+		keep = max(keep, d.Keep(demand.use))
+		wanted = wanted + bytes
 	}
 	return d.Free - keep - wanted
 }
@@ -187,11 +188,14 @@ func (b *Budget) Claim(ctx context.Context, u Use, bytes int64) (lack int64) {
 	demand := b.Demand(u)
 	demand.Set(bytes)
 	defer demand.Set(0)
-	least, freed, offered := lack, time.Now(), time.Now()
+	least := lack
+	freed := time.Now()
+	offered := time.Now()
 	for lack > 0 && time.Since(freed) < yieldTime && time.Since(offered) < pruneTime && backoff.Sleep(ctx, 100*time.Millisecond) == nil {
 		lack = bytes - b.Room(u)
 		if lack < least {
-			least, freed = lack, time.Now()
+			least = lack
+			freed = time.Now()
 		}
 		if b.Reclaimable() > 0 {
 			offered = time.Now()

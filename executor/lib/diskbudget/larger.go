@@ -43,7 +43,8 @@ func (d Disk) largerAmong(mounts []proc.Mount, measure func(point string) Disk) 
 		}
 		// The margin keeps the choice among several mounts of one disk steady.
 		if other := measure(point); other.Total >= factor*d.Total && other.Free > max(d.Total, free+free/10) {
-			dir, free = filepath.Join(point, "cvlab"), other.Free
+			dir = filepath.Join(point, "cvlab")
+			free = other.Free
 		}
 	}
 	return dir, free

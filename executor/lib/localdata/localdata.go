@@ -31,7 +31,8 @@ func Holds(dir string) bool {
 		at := pending[len(pending)-1]
 		pending = pending[:len(pending)-1]
 		for _, e := range Entries(at) {
-			name, kind := filepath.Join(at, e.Name()), e.Type()
+			name := filepath.Join(at, e.Name())
+			kind := e.Type()
 			if kind == fs.ModeSymlink {
 				info, err := os.Stat(name)
 				if err != nil {

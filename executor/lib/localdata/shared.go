@@ -27,7 +27,8 @@ func sharedIn(mounts []proc.Mount, name string) bool {
 // access. It returns that point, or "", and the rest of the path.
 func firstMount(name string, matches func(point string) bool) (point, below string) {
 	const maxLinks = 40
-	at, rest := "/", strings.Split(name, "/")
+	at := "/"
+	rest := strings.Split(name, "/")
 	for links := 0; !matches(at); {
 		if len(rest) == 0 || links > maxLinks {
 			return "", ""

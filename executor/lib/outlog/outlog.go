@@ -88,7 +88,8 @@ func Open(file io.ReaderAt, size int64) *View {
 		return v
 	}
 	// Hide the partial lines on both sides: masking would not recognize half of a secret.
-	at, to := v.note.head, min(v.note.to, size)
+	at := v.note.head
+	to := min(v.note.to, size)
 	block := make([]byte, Block)
 	n, _ := file.ReadAt(block, at-Block) // a read error recurs in ReadAt
 	if i := bytes.LastIndexAny(block[:n], "\r\n"); i >= 0 {

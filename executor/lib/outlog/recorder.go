@@ -67,13 +67,15 @@ func (r *Recorder) sample() error {
 		if err := r.times.Truncate(TimesHeaderSize); err != nil {
 			return err
 		}
-		r.next, r.size = TimesHeaderSize, 0
+		r.next = TimesHeaderSize
+		r.size = 0
 	}
 	if gap := Open(r.output, size).Gap; r.next == 0 || gap != r.gap {
 		if _, err := r.times.WriteAt(TimesHeader(gap), 0); err != nil {
 			return err
 		}
-		r.next, r.gap = max(r.next, TimesHeaderSize), gap
+		r.next = max(r.next, TimesHeaderSize)
+		r.gap = gap
 	}
 	if size == r.size {
 		return nil
@@ -85,6 +87,7 @@ func (r *Recorder) sample() error {
 	if _, err := r.times.WriteAt(mark.Encode(), r.next); err != nil {
 		return err
 	}
-	r.next, r.size = r.next+markSize, size
+	r.next = r.next + markSize
+	r.size = size
 	return nil
 }

@@ -91,7 +91,8 @@ func ReadTimes(file io.ReaderAt, size int64, gap Gap, from int64, limit int) ([]
 		if millis := numberAt(data, 8); millis > 0 && millis < lastMillis {
 			m.At = time.UnixMilli(millis).UTC()
 		}
-		marks, from = append(marks, m), m.End
+		marks = append(marks, m)
+		from = m.End
 	}
 	return marks, nil
 }

@@ -90,7 +90,8 @@ type Change struct {
 
 // Examine describes the entry of a part with a name relative to Upper.
 func (p Part) Examine(name string) (c Change) {
-	file, inLayer := filepath.Join(p.Upper, name), path.Join(p.Path, name)
+	file := filepath.Join(p.Upper, name)
+	inLayer := path.Join(p.Path, name)
 	info, err := os.Lstat(file)
 	if err != nil || slices.Contains(p.secrets, inLayer) {
 		return c

@@ -54,7 +54,8 @@ func (d Dir) Numbers(name string) map[string]int64 {
 	numbers := map[string]int64{}
 	for line := range strings.Lines(d.Read(name)) {
 		line, kib := strings.CutSuffix(strings.TrimSpace(line), " kB")
-		first, last := strings.IndexAny(line, ": \t"), strings.LastIndexAny(line, ": \t")
+		first := strings.IndexAny(line, ": \t")
+		last := strings.LastIndexAny(line, ": \t")
 		n, err := strconv.ParseInt(line[last+1:], 10, 64)
 		if first < 0 || err != nil {
 			continue

@@ -53,7 +53,8 @@ func (d Dir) Stat() (Stat, error) {
 
 func parseStat(text string) (Stat, error) {
 	// The program's name may contain spaces and parentheses.
-	open, end := strings.Index(text, " ("), strings.LastIndexByte(text, ')')
+	open := strings.Index(text, " (")
+	end := strings.LastIndexByte(text, ')')
 	fields := strings.Fields(text[end+1:])
 	if open < 0 || end < open || len(fields) < 26 {
 		return Stat{}, fmt.Errorf("incomplete process status %q", text)
@@ -67,7 +68,9 @@ func parseStat(text string) (Stat, error) {
 	s := Stat{ID: ID{pid, number(22)}, Parent: int(number(4)), Name: text[open+2 : end], State: fields[0][0]}
 	s.Ticks = number(14) + number(15)
 	s.TotalTicks = s.Ticks + number(16) + number(17)
-	s.Resident, s.CodeEnd, s.Stack = number(24), number(27), number(28)
+	s.Resident = number(24)
+	s.CodeEnd = number(27)
+	s.Stack = number(28)
 	if err != nil {
 		return Stat{}, fmt.Errorf("read process %d: %w", pid, err)
 	}

@@ -104,7 +104,8 @@ func Release(dir string) error {
 }
 
 func release(dir string) error {
-	work, spare := Of(dir), dir+swapSuffix
+	work := Of(dir)
+	spare := dir + swapSuffix
 	var err error
 	switch {
 	case isClaim(spare):

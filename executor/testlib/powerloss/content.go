@@ -28,7 +28,8 @@ func (c *content) read(p []byte, off int64) []byte {
 		} else {
 			clear(rest[:n])
 		}
-		rest, off = rest[n:], off+int64(n)
+		rest = rest[n:]
+		off = off + int64(n)
 	}
 	return p
 }
@@ -36,7 +37,8 @@ func (c *content) read(p []byte, off int64) []byte {
 // resized returns a version with the given size.
 func (c *content) resized(size int64) *content {
 	next := *c
-	next.size, next.modified = size, time.Now()
+	next.size = size
+	next.modified = time.Now()
 	next.pages = make([]*[pageSize]byte, (size+pageSize-1)/pageSize)
 	copy(next.pages, c.pages)
 	if size < c.size && size%pageSize != 0 {
@@ -50,7 +52,8 @@ func (c *content) written(p []byte, off int64) *content {
 	next := c.resized(max(c.size, off+int64(len(p))))
 	for len(p) > 0 {
 		n := copy(next.ownPage(off / pageSize)[off%pageSize:], p)
-		p, off = p[n:], off+int64(n)
+		p = p[n:]
+		off = off + int64(n)
 	}
 	return next
 }

@@ -42,7 +42,8 @@ func Mount(dir string) (*Disk, error) {
 	if err != nil {
 		return nil, fmt.Errorf("start a power-loss disk: %w", err)
 	}
-	d.requests, d.responses = in, json.NewDecoder(out)
+	d.requests = in
+	d.responses = json.NewDecoder(out)
 	if _, err := d.call(request{Op: "mount"}); err != nil {
 		return nil, errors.Join(err, d.Close())
 	}

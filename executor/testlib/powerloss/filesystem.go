@@ -34,8 +34,14 @@ func (n *node) change(op, name string, do func() syscall.Errno) syscall.Errno {
 
 func (f *file) describe(a *fuse.Attr) {
 	c := f.now
-	a.Ino, a.Mode, a.Nlink, a.Uid, a.Gid = f.id, c.mode, f.links, c.uid, c.gid
-	a.Size, a.Blocks, a.Blksize = uint64(c.size), uint64(len(c.pages))*pageSize/512, pageSize
+	a.Ino = f.id
+	a.Mode = c.mode
+	a.Nlink = f.links
+	a.Uid = c.uid
+	a.Gid = c.gid
+	a.Size = uint64(c.size)
+	a.Blocks = uint64(len(c.pages)) * pageSize / 512
+	a.Blksize = pageSize
 	a.SetTimes(&c.modified, &c.modified, &c.modified)
 }
 
@@ -113,12 +119,14 @@ func (n *node) Statfs(_ context.Context, out *fuse.StatfsOut) syscall.Errno {
 func (n *node) add(ctx context.Context, name string, c content, out *fuse.EntryOut) (child *fs.Inode, errno syscall.Errno) {
 	errno = n.change("create", name, func() syscall.Errno {
 		if caller, ok := fuse.FromContext(ctx); ok {
-			c.uid, c.gid = caller.Uid, caller.Gid
+			c.uid = caller.Uid
+			c.gid = caller.Gid
 		}
 		c.modified = time.Now()
 		n.volume.lastID++
 		f := &file{id: n.volume.lastID, links: 1, now: &c, synced: &c, names: map[string]*file{}}
-		n.file.names[name], n.file.lastNames = f, []string{name}
+		n.file.names[name] = f
+		n.file.lastNames = []string{name}
 		child = n.child(ctx, f, out)
 		return 0
 	})
@@ -150,7 +158,8 @@ func (n *node) Link(ctx context.Context, target fs.InodeEmbedder, name string, o
 	errno = n.change("link", name, func() syscall.Errno {
 		f := target.(*node).file
 		f.links++
-		n.file.names[name], n.file.lastNames = f, []string{name}
+		n.file.names[name] = f
+		n.file.lastNames = []string{name}
 		child = n.child(ctx, f, out)
 		return 0
 	})
@@ -205,7 +214,8 @@ func (n *node) Read(_ context.Context, _ fs.FileHandle, p []byte, off int64) (fu
 func (n *node) Write(_ context.Context, _ fs.FileHandle, p []byte, off int64) (uint32, syscall.Errno) {
 	return uint32(len(p)), n.change("write", "", func() syscall.Errno {
 		n.file.set(n.file.now.written(p, off))
-		n.file.from, n.file.to = off, off+int64(len(p))
+		n.file.from = off
+		n.file.to = off + int64(len(p))
 		return 0
 	})
 }

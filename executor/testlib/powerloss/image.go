@@ -60,11 +60,17 @@ type file struct {
 
 func (f *file) isDir() bool { return f.now.mode&syscall.S_IFMT == syscall.S_IFDIR }
 
-func (f *file) set(c *content) { f.now, f.reordered = c, nil }
+func (f *file) set(c *content) {
+	f.now = c
+	f.reordered = nil
+}
 
 func (f *file) sync() {
-	f.synced, f.syncedNames = f.now, maps.Clone(f.names)
-	f.reordered, f.from, f.to = nil, 0, 0
+	f.synced = f.now
+	f.syncedNames = maps.Clone(f.names)
+	f.reordered = nil
+	f.from = 0
+	f.to = 0
 }
 
 // after returns what remains of f after a power cut.
@@ -140,7 +146,8 @@ func (m image) key() string {
 
 // tree returns the root of a disk that holds the image, all of it durable.
 func (m image) tree() *file {
-	byPath, byID := map[string]*file{}, map[uint64]*file{}
+	byPath := map[string]*file{}
+	byID := map[uint64]*file{}
 	for i, e := range m {
 		f := byID[e.id]
 		if f == nil || f.isDir() {
@@ -162,7 +169,8 @@ func (m image) tree() *file {
 func (m image) writeTo(dir string) error {
 	written := map[uint64]string{}
 	for _, e := range m[1:] {
-		name, c := filepath.Join(dir, e.path), e.content
+		name := filepath.Join(dir, e.path)
+		c := e.content
 		var err error
 		switch kind := c.mode & syscall.S_IFMT; {
 		case kind == syscall.S_IFDIR:
@@ -172,7 +180,8 @@ func (m image) writeTo(dir string) error {
 		case kind == syscall.S_IFREG && written[e.id] != "":
 			err = os.Link(written[e.id], name)
 		case kind == syscall.S_IFREG:
-			written[e.id], err = name, writeFile(name, c)
+			written[e.id] = name
+			err = writeFile(name, c)
 		}
 		if err != nil {
 			return err

@@ -189,10 +189,12 @@ func TestFilesThatWereOpenDoNotReachTheDiskAfterACut(t *testing.T) {
 
 func TestContentMatchesAByteSlice(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
-	c, want := &content{}, []byte{}
+	c := &content{}
+	want := []byte{}
 	resize := func(size int) { want = append(want, make([]byte, max(0, size-len(want)))...)[:size] }
 	for i := range 1000 {
-		before, wantBefore := c, slices.Clone(want)
+		before := c
+		wantBefore := slices.Clone(want)
 		if off := rnd.IntN(4 * pageSize); i%3 == 0 {
 			c = c.resized(int64(off))
 			resize(off)
@@ -202,7 +204,8 @@ func TestContentMatchesAByteSlice(t *testing.T) {
 			resize(max(len(want), off+len(p)))
 			copy(want[off:], p)
 		}
-		buf, off := bytes.Repeat([]byte{0xff}, 8*pageSize), rnd.IntN(len(want)+1)
+		buf := bytes.Repeat([]byte{0xff}, 8*pageSize)
+		off := rnd.IntN(len(want) + 1)
 		if !bytes.Equal(c.read(buf, int64(off)), want[off:]) || !bytes.Equal(before.read(buf, 0), wantBefore) {
 			t.Fatalf("step %d: the new version is wrong, or the old one has changed", i)
 		}

@@ -94,7 +94,8 @@ type server struct {
 
 func (s *server) run(in io.Reader, out io.Writer) (err error) {
 	defer func() { err = errors.Join(err, s.unmount()) }()
-	requests, responses := json.NewDecoder(in), json.NewEncoder(out)
+	requests := json.NewDecoder(in)
+	responses := json.NewEncoder(out)
 	for {
 		var req request
 		if err := requests.Decode(&req); errors.Is(err, io.EOF) {

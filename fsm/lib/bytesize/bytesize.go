@@ -36,9 +36,15 @@ func Memory(n uint64) string {
 
 // MemoryBound is like Memory, but rounds down or up instead of to the nearest value.
 func MemoryBound(n uint64, up bool) string {
-	steps, step, perUnit, unit := n*10, uint64(gib), 10.0, "GiB"
+	steps := n * 10
+	step := uint64(gib)
+	perUnit := 10.0
+	unit := "GiB"
 	if n < gib {
-		steps, step, perUnit, unit = n, mib, 1, "MiB"
+		steps = n
+		step = mib
+		perUnit = 1
+		unit = "MiB"
 	}
 	if up {
 		steps += step - 1

@@ -31,7 +31,8 @@ func Scan(script string) []Word {
 			i++
 		default:
 			word := shellWord(script, i)
-			words, i = append(words, word), word.To
+			words = append(words, word)
+			i = word.To
 		}
 	}
 	return words
@@ -66,7 +67,8 @@ func shellWord(script string, from int) Word {
 			text.WriteByte(c)
 		}
 	}
-	word.Text, word.To = text.String(), i
+	word.Text = text.String()
+	word.To = i
 	return word
 }
 
@@ -74,7 +76,9 @@ func shellWord(script string, from int) Word {
 func SplitWords(command string) ([]string, error) {
 	var list []string
 	var w strings.Builder
-	inWord, quote, escaped := false, rune(0), false
+	inWord := false
+	quote := rune(0)
+	escaped := false
 	for _, r := range command {
 		switch {
 		case escaped:
@@ -87,7 +91,8 @@ func SplitWords(command string) ([]string, error) {
 		case quote != 0:
 			w.WriteRune(r)
 		case r == '\'' || r == '"':
-			inWord, quote = true, r
+			inWord = true
+			quote = r
 		case r == ' ' || r == '\t' || r == '\n':
 			if inWord {
 				list = append(list, w.String())

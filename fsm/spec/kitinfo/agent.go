@@ -98,12 +98,15 @@ func ReadAgent(source string) Agent {
 		for len(within) > 0 && within[len(within)-1].indent >= line.indent {
 			within = within[:len(within)-1]
 		}
-		method, certain, inner := "", !choice().MatchString(line.text), false
+		method := ""
+		certain := !choice().MatchString(line.text)
+		inner := false
 		for _, above := range within {
 			if d := defines().FindStringSubmatch(above.text); d != nil && method == "" {
 				method = d[1]
 			} else if depends().MatchString(above.text) {
-				certain, inner = false, inner || d != nil
+				certain = false
+				inner = inner || d != nil
 			}
 		}
 		within = append(within, line)
@@ -171,13 +174,16 @@ type pythonLine struct {
 func pythonLines(source string) []pythonLine {
 	var lines []pythonLine
 	var b strings.Builder
-	depth, indent, begun := 0, 0, false
+	depth := 0
+	indent := 0
+	begun := false
 	end := func() {
 		if text := strings.TrimSpace(b.String()); text != "" {
 			lines = append(lines, pythonLine{indent, text})
 		}
 		b.Reset()
-		indent, begun = 0, false
+		indent = 0
+		begun = false
 	}
 	for i := 0; i < len(source); i++ {
 		c := source[i]

@@ -45,7 +45,8 @@ func AbsolutePaths(before, text string) []PathMention {
 		if i < maxContext {
 			key = before + key
 		}
-		short, long := rest[:strings.IndexAny(rest+"\n", endsPath)], strings.TrimRight(rest[:strings.IndexAny(rest+"\n", "\r\n\"'#")], " \t")
+		short := rest[:strings.IndexAny(rest+"\n", endsPath)]
+		long := strings.TrimRight(rest[:strings.IndexAny(rest+"\n", "\r\n\"'#")], " \t")
 		for j, name := range []string{short, long} {
 			if j > 0 && len(long) <= len(short) {
 				break
@@ -67,7 +68,8 @@ func AbsolutePaths(before, text string) []PathMention {
 func InWords(words []string) (all []PathMention) {
 	before := ""
 	for _, word := range words {
-		all, before = append(all, AbsolutePaths(before, word)...), word[max(0, len(word)-maxContext):]+" "
+		all = append(all, AbsolutePaths(before, word)...)
+		before = word[max(0, len(word)-maxContext):] + " "
 	}
 	return all
 }

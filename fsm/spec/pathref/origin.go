@@ -159,11 +159,13 @@ func (o Origin) Relocate(before, text, to string) (string, []Mention) {
 // RelocateWords is Relocate for the arguments of a command.
 func (o Origin) RelocateWords(words []string, to string) ([]string, []Mention) {
 	var all []Mention
-	moved, before := make([]string, len(words)), ""
+	moved := make([]string, len(words))
+	before := ""
 	for i, word := range words {
 		var found []Mention
 		moved[i], found = o.Relocate(before, word, to)
-		all, before = append(all, found...), word[max(0, len(word)-maxContext):]+" "
+		all = append(all, found...)
+		before = word[max(0, len(word)-maxContext):] + " "
 	}
 	return moved, all
 }

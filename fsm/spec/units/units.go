@@ -66,7 +66,8 @@ func SizeOf(s string) (float64, bool) {
 		return 0, false
 	}
 	n, _ := strconv.ParseFloat(m[1], 64) // the pattern has only numbers that parse
-	unit, base := strings.ToUpper(m[2]), 1024.0
+	unit := strings.ToUpper(m[2])
+	base := 1024.0
 	if len(unit) == 2 && unit[1] == 'B' {
 		base = 1000
 	}

@@ -108,7 +108,8 @@ func handOn(w http.ResponseWriter, r *http.Request, to http.RoundTripper, at *ur
 	p := httputil.ReverseProxy{
 		Transport: to,
 		Rewrite: func(p *httputil.ProxyRequest) {
-			p.Out.URL, p.Out.Host = at, at.Host
+			p.Out.URL = at
+			p.Out.Host = at.Host
 			for _, private := range []string{"Authorization", "Cookie", "Origin", "Referer"} {
 				p.Out.Header.Del(private)
 			}

@@ -33,7 +33,8 @@ func (c *Store) KeepFiles(ctx context.Context, dir string, names []string) (stri
 			return "", fmt.Errorf("store code: %w", err)
 		}
 		sum := hex.EncodeToString(hash.Sum(nil))
-		s.Files, paths[sum] = append(s.Files, api.CodeFile{Path: name, Size: size, SHA256: sum}), name
+		s.Files = append(s.Files, api.CodeFile{Path: name, Size: size, SHA256: sum})
+		paths[sum] = name
 	}
 	if err := s.Check(); err != nil {
 		return "", err

@@ -100,7 +100,8 @@ func (g *Guard) poll(ctx context.Context, force bool) (time.Duration, error) {
 	if g.awaitCopies(ctx, free[Bytes]) && !force {
 		return supervisor.WaitTime / 4, nil
 	}
-	pause, every := maxPause, measureAmple
+	pause := maxPause
+	every := measureAmple
 	for r := range resources {
 		l := &g.ledgers[r]
 		if l.floor == 0 {
@@ -177,7 +178,8 @@ func (g *Guard) track() error {
 		return fmt.Errorf("stat %s: %w", g.Dir, err)
 	}
 	if g.meters == nil {
-		g.meters, g.began = map[fsm.Token]*meter{}, time.Now()
+		g.meters = map[fsm.Token]*meter{}
+		g.began = time.Now()
 	}
 	for _, m := range g.meters {
 		m.ended = true
@@ -215,7 +217,8 @@ func (g *Guard) decide(ctx context.Context, free amount) (stopped bool) {
 			g.causes[r] = g.describe(r, l.cause())
 			continue
 		}
-		g.causes[r], stopped = g.describe(r, cause), true
+		g.causes[r] = g.describe(r, cause)
+		stopped = true
 		g.stop(ctx, g.meters[token], g.causes[r])
 	}
 	return stopped

@@ -62,7 +62,9 @@ func (l *ledger) due(free int64) bool {
 // update records a measurement. A run without a reading is forgotten.
 func (l *ledger) update(free int64, readings map[fsm.Token]reading) {
 	if l.clock == 0 {
-		l.free, l.base, l.runs = free, free, map[fsm.Token]*account{}
+		l.free = free
+		l.base = free
+		l.runs = map[fsm.Token]*account{}
 	}
 	maps.DeleteFunc(l.runs, func(token fsm.Token, _ *account) bool { _, ok := readings[token]; return !ok })
 	before := l.usage()
@@ -75,14 +77,17 @@ func (l *ledger) update(free int64, readings map[fsm.Token]reading) {
 				a.base = r.used
 			}
 		}
-		a.used, a.active = r.used, r.active
+		a.used = r.used
+		a.active = r.active
 	}
 	l.free = free
 	l.clock++
 	if l.ample(free) {
 		now := l.usage()
 		for _, a := range l.runs {
-			a.origin, a.freeBefore, a.usedBefore = l.clock, free, now
+			a.origin = l.clock
+			a.freeBefore = free
+			a.usedBefore = now
 		}
 	}
 }
@@ -132,7 +137,8 @@ func (l *ledger) decide() (stop fsm.Token, cause blame) {
 	var sum int64
 	for _, token := range l.tokens() {
 		if l.runs[token].active && recent(token) > 0 {
-			writers, sum = append(writers, token), sum+recent(token)
+			writers = append(writers, token)
+			sum = sum + recent(token)
 		}
 	}
 	// A third, because the node's snapshots may copy whatever a run writes.
@@ -157,7 +163,8 @@ func (l *ledger) cause() blame {
 	var most int64
 	for _, token := range l.tokens() {
 		if taken := l.growth(token, l.runs[token]); taken > most {
-			largest, most = token, taken
+			largest = token
+			most = taken
 		}
 	}
 	return l.causeFor(largest)
@@ -170,7 +177,8 @@ func (l *ledger) causeFor(token fsm.Token) blame {
 	if own == nil {
 		return blame{}
 	}
-	mine, contributed := l.growth(token, own), l.matters(token)
+	mine := l.growth(token, own)
+	contributed := l.matters(token)
 	var worst blame
 	outside := own.freeBefore - l.free - mine
 	for _, other := range l.tokens() {

@@ -130,7 +130,8 @@ func (m *meter) measure(ctx context.Context, pids []int, outputAllowance int64) 
 		m.charged[r] = max(0, m.charged[r]+grown)
 		m.used[r] = inside[r] + m.charged[r]
 	}
-	m.outside, m.written = t.sum, written
+	m.outside = t.sum
+	m.written = written
 	m.measured = time.Now()
 	m.cost = m.measured.Sub(began)
 }

@@ -28,7 +28,8 @@ type yielding struct {
 // awaitCopies suspends the runs if the disk is below its floor and copies can still yield, and
 // reports whether it has. Eviction has to verify another copy first, so a job can write faster.
 func (g *Guard) awaitCopies(ctx context.Context, free int64) bool {
-	y, floor := &g.yielding, g.ledgers[Bytes].floor
+	y := &g.yielding
+	floor := g.ledgers[Bytes].floor
 	if y.demand == nil {
 		y.demand = g.Budget.Demand(diskbudget.Run)
 	}
@@ -40,7 +41,8 @@ func (g *Guard) awaitCopies(ctx context.Context, free int64) bool {
 		return false
 	}
 	if y.freed.IsZero() || free > y.free+floor/8 {
-		y.freed, y.free = time.Now(), free
+		y.freed = time.Now()
+		y.free = free
 	}
 	if time.Since(y.freed) > yieldTime || g.Budget.Reclaimable() < floor/8 {
 		return false

@@ -62,7 +62,8 @@ func (r *Relocation) firstName(data []byte) int {
 	first := -1
 	for _, n := range r.names {
 		if i := bytes.Index(data, []byte(n[0])); i >= 0 && (first < 0 || i < first) {
-			first, data = i, data[:min(len(data), i+len(r.names[0][0]))]
+			first = i
+			data = data[:min(len(data), i+len(r.names[0][0]))]
 		}
 	}
 	return first

@@ -191,7 +191,8 @@ func TestWholeRewritesPrefixes(t *testing.T) {
 		for name, want := range files(prefix) {
 			got, err := os.ReadFile(filepath.Join(dir, name))
 			if target, linkErr := os.Readlink(filepath.Join(dir, name)); linkErr == nil {
-				got, err = []byte("-> "+target), nil
+				got = []byte("-> " + target)
+				err = nil
 			}
 			if err != nil || string(got) != want {
 				t.Errorf("%s in %s: got %.300q, %v; want %.300q", name, dir, got, err, want)
@@ -208,7 +209,8 @@ func TestWholeRewritesPrefixes(t *testing.T) {
 func TestARelocatedVenvRuns(t *testing.T) {
 	const python = "/usr/bin/python3"
 	needs.Program(t, python, "python3")
-	venv, copied := filepath.Join(t.TempDir(), "venv"), t.TempDir()
+	venv := filepath.Join(t.TempDir(), "venv")
+	copied := t.TempDir()
 	run(t, python, "-m", "venv", "--without-pip", venv)
 	must(t, os.WriteFile(venv+"/bin/tool", []byte("#!"+venv+"/bin/python\nimport ctypes, os, ssl, sys\nprint(sys.prefix, os.__file__, sys.argv[1], sep='\\n')\n"), 0o755))
 	e, err := Inspect("/", venv)

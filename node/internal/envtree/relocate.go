@@ -80,7 +80,8 @@ func (r *Relocation) replace(text []byte) (moved []byte, replaced []int) {
 			end := i + len(n[0])
 			if end <= len(text) && string(text[i:end]) == n[0] && (end == len(text) || !isNameByte(text[end])) {
 				moved, replaced = append(append(moved, text[done:i]...), n[1]...), append(replaced, len(n[0]))
-				done, i = end, end-1
+				done = end
+				i = end - 1
 				break
 			}
 		}

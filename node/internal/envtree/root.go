@@ -20,7 +20,8 @@ const maxLinks = 40
 // resolve returns the path without symlinks that name leads to. It calls visit, which may be nil,
 // for each symlink on the way.
 func (r root) resolve(name string, visit func(link string)) (string, error) {
-	at, rest := "/", strings.Split(name, "/")
+	at := "/"
+	rest := strings.Split(name, "/")
 	for links := 0; len(rest) > 0; {
 		next := path.Join(at, rest[0])
 		rest = rest[1:]

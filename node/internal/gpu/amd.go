@@ -61,10 +61,12 @@ func (a *amd) Probe(context.Context) ([]GPU, error) {
 		}
 		used, _ := readNumber(filepath.Join(device, "mem_info_vram_used"))
 		if !shared {
-			g.MemoryTotal, g.MemoryUsed = total, used
+			g.MemoryTotal = total
+			g.MemoryUsed = used
 		}
 		use, told := readNumber(filepath.Join(device, "gpu_busy_percent"))
-		g.Utilization, g.LoadUnknown = int(min(use, 100)), !told
+		g.Utilization = int(min(use, 100))
+		g.LoadUnknown = !told
 		g.Temperature = float64(first(device, "hwmon/hwmon*/temp1_input")) / 1e3
 		g.Power = float64(first(device, "hwmon/hwmon*/power1_average", "hwmon/hwmon*/power1_input")) / 1e6
 		g.Processes = a.processes(n.gpuID)

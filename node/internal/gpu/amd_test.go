@@ -41,13 +41,17 @@ func radeons(t *testing.T) map[string]string {
 		"class/drm/renderD130/device/mem_info_vram_total": strconv.Itoa(512 << 20),
 	}
 	for i, id := range []string{"11673270660693242239", "0"} {
-		at, render := nodes+strconv.Itoa(i+2), fmt.Sprintf("class/drm/renderD%d/device/", 128+i)
+		at := nodes + strconv.Itoa(i+2)
+		render := fmt.Sprintf("class/drm/renderD%d/device/", 128+i)
 		text := strings.ReplaceAll(card, "drm_render_minor 128", fmt.Sprint("drm_render_minor ", 128+i))
 		files[at+"/properties"] = strings.ReplaceAll(text, "unique_id 11673270660693242239", "unique_id "+id)
 		files[at+"/gpu_id"] = strconv.Itoa(40000 + i)
-		files[render+"mem_info_vram_total"], files[render+"mem_info_vram_used"] = "25753026560", "172716032"
-		files[render+"gpu_busy_percent"], files[render+"product_name"] = "7", "Radeon RX 7900 XTX"
-		files[render+"hwmon/hwmon3/temp1_input"], files[render+"hwmon/hwmon3/power1_average"] = "41000", "18500000"
+		files[render+"mem_info_vram_total"] = "25753026560"
+		files[render+"mem_info_vram_used"] = "172716032"
+		files[render+"gpu_busy_percent"] = "7"
+		files[render+"product_name"] = "Radeon RX 7900 XTX"
+		files[render+"hwmon/hwmon3/temp1_input"] = "41000"
+		files[render+"hwmon/hwmon3/power1_average"] = "18500000"
 	}
 	files["class/kfd/kfd/proc/1073741824/vram_40001"] = "8589934592"
 	files["class/kfd/kfd/proc/1073741824/vram_40000"] = "0"
@@ -68,7 +72,8 @@ func TestGPUsOfAMD(t *testing.T) {
 		Utilization: 7, Temperature: 41, Power: 18.5,
 	}
 	second := first
-	second.UUID, second.Index = "AMD-mfrggzdf-0000-8600", 2
+	second.UUID = "AMD-mfrggzdf-0000-8600"
+	second.Index = 2
 	second.Processes = []Process{{PID: 1 << 30, MemoryUsed: 8 << 30}}
 	first.UUID = got[0].UUID
 	if diff := cmp.Diff([]GPU{first, second}, got); diff != "" {
@@ -85,7 +90,8 @@ func TestGPUsOfAMD(t *testing.T) {
 // AMD GPUs are ignored next to NVIDIA GPUs, because programs are built for only one vendor.
 func TestGPUsOfAMDBesideThoseOfNVIDIA(t *testing.T) {
 	files := radeons(t)
-	files["bus/pci/devices/0000:01:00.0/vendor"], files["bus/pci/devices/0000:01:00.0/class"] = "0x10de", "0x030000"
+	files["bus/pci/devices/0000:01:00.0/vendor"] = "0x10de"
+	files["bus/pci/devices/0000:01:00.0/class"] = "0x030000"
 	var log logbook
 	if s := pickAMD(sysfs(t, files), "n", log.logger()); s != nil || log.count("ignoring AMD GPUs") != 1 {
 		t.Errorf("got %v", s)

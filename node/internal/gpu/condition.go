@@ -60,7 +60,8 @@ func (c condition) trouble(index int) message.Message {
 // is the physical GPU's index, and xid is its fault in the kernel log, or 0.
 func (c condition) settle(g *GPU, index, xid int) {
 	if xid == xidOffBus {
-		g.State, g.Trouble = Lost, message.New("gpu.off_bus", "gpu", index)
+		g.State = Lost
+		g.Trouble = message.New("gpu.off_bus", "gpu", index)
 	}
 	if g.State == Lost {
 		return
@@ -70,7 +71,8 @@ func (c condition) settle(g *GPU, index, xid int) {
 		t = message.New("gpu.xid", "gpu", index, "xid", xid, "remedy", message.New("gpu.reset", "gpu", index))
 	}
 	if !t.IsZero() {
-		g.State, g.Trouble = Bad, t
+		g.State = Bad
+		g.Trouble = t
 	}
 	g.Exclusive = c.exclusive
 	if c.hostPages {
@@ -81,7 +83,8 @@ func (c condition) settle(g *GPU, index, xid int) {
 // undivided sets the state of a GPU that is in MIG mode but shows no instances.
 func undivided(g *GPU) {
 	if g.State == OK {
-		g.State, g.Trouble = Divided, message.New("gpu.no_instances", "gpu", g.Index)
+		g.State = Divided
+		g.Trouble = message.New("gpu.no_instances", "gpu", g.Index)
 	}
 }
 

@@ -45,7 +45,8 @@ func driverUpgraded() message.Message { return message.New("gpu.driver_upgraded"
 func markUpgraded(gpus []GPU) {
 	for i := range gpus {
 		if gpus[i].State != Lost {
-			gpus[i].State, gpus[i].Trouble = Bad, driverUpgraded()
+			gpus[i].State = Bad
+			gpus[i].Trouble = driverUpgraded()
 		}
 	}
 }

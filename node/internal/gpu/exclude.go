@@ -42,7 +42,9 @@ func (x Exclusions) apply(gpus []GPU) (unmatched []message.Message) {
 		found := false
 		for i, g := range gpus {
 			if names(word, g) {
-				gpus[i].State, gpus[i].Trouble, found = Excluded, message.Message{}, true
+				gpus[i].State = Excluded
+				gpus[i].Trouble = message.Message{}
+				found = true
 			}
 		}
 		if !found && len(gpus) > 0 {

@@ -52,7 +52,8 @@ func (f *libraryFile) replaced() bool {
 	}
 	if f.seen == nil || !os.SameFile(f.seen, info) || !f.seen.ModTime().Equal(info.ModTime()) {
 		if data, err := os.ReadFile(f.path); err == nil {
-			f.seen, f.differs = info, sha256.Sum256(data) != f.sum
+			f.seen = info
+			f.differs = sha256.Sum256(data) != f.sum
 		}
 	}
 	return f.differs

@@ -28,7 +28,8 @@ func (s *nvmlSource) find(count int) {
 	for _, c := range s.cards {
 		before[c.gpu.Index] = c
 	}
-	s.cards, s.mayMove = s.cards[:0:0], false
+	s.cards = s.cards[:0:0]
+	s.mayMove = false
 	var errs []error
 	for i := range count {
 		c, ret := s.card(i)
@@ -44,19 +45,23 @@ func (s *nvmlSource) find(count int) {
 			s.cards = append(s.cards, found...)
 		case before[i] != nil:
 			c = before[i]
-			c.device, c.failed = nil, ret
+			c.device = nil
+			c.failed = ret
 			s.cards = append(s.cards, c)
 		default:
 			errs = append(errs, unopenedError{index: i, reason: ret.Error()})
 		}
 	}
-	s.counted, s.found = count, errors.Join(errs...)
+	s.counted = count
+	s.found = errors.Join(errs...)
 }
 
 // remember carries over the GPU's state from before it was enumerated again.
 func (c *nvmlCard) remember(old *nvmlCard) {
 	if old != nil && old.gpu.UUID == c.gpu.UUID {
-		c.procs, c.listed, c.listedUsed = old.procs, old.listed, old.listedUsed
+		c.procs = old.procs
+		c.listed = old.listed
+		c.listedUsed = old.listedUsed
 	}
 }
 
@@ -146,7 +151,10 @@ func (s *nvmlSource) inspect(w *nvmlWhole) {
 	if ret := w.device.GetFieldValues(values); ret != nvml.SUCCESS {
 		return
 	}
-	w.errors, w.pending, w.failed, w.remedy = fieldOf(values[0]), fieldOf(values[1]) > 0 || fieldOf(values[2]) > 0, fieldOf(values[3]) > 0, nothing
+	w.errors = fieldOf(values[0])
+	w.pending = fieldOf(values[1]) > 0 || fieldOf(values[2]) > 0
+	w.failed = fieldOf(values[3]) > 0
+	w.remedy = nothing
 	switch nvml.DeviceGpuRecoveryAction(fieldOf(values[4])) {
 	case nvml.GPU_RECOVERY_ACTION_NONE:
 	case nvml.GPU_RECOVERY_ACTION_NODE_REBOOT:

@@ -42,7 +42,8 @@ func computeProcesses(d nvml.Device) ([]nvml.ProcessInfo, nvml.Return) {
 		return d.GetComputeRunningProcesses()
 	}
 	for room := 64; room <= 1<<16; room *= 4 {
-		count, records := C.uint(room), bytes.Repeat([]byte{unwritten}, room*longRecord)
+		count := C.uint(room)
+		records := bytes.Repeat([]byte{unwritten}, room*longRecord)
 		switch ret := nvml.Return(C.list_processes(handle, &count, unsafe.Pointer(&records[0]))); {
 		case ret == nvml.ERROR_FUNCTION_NOT_FOUND: // a driver from before 2020
 			return d.GetComputeRunningProcesses()

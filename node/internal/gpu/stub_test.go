@@ -42,7 +42,8 @@ func stubMonitor(t *testing.T, exclude ...string) *Monitor {
 		t.Fatal(err)
 	}
 	m := newMonitor(s, newHost(""), slog.New(slog.DiscardHandler))
-	m.guard.source, m.guard.deadline = struct{ Source }{s}, wake // the machine may be busy
+	m.guard.source = struct{ Source }{s}
+	m.guard.deadline = wake // the machine may be busy
 	if m.exclude, err = ParseExclusions(exclude); err != nil {
 		t.Fatal(err)
 	}

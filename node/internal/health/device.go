@@ -55,8 +55,12 @@ func card(v fsm.View, g fsm.GPU, b Report) api.GPU {
 	if !ok {
 		return c
 	}
-	c.MemoryUsed, c.MemoryTotal, c.SharedMemory = gb.Used*mib, gb.Total*mib, gb.Shared
-	c.Utilization, c.Temperature, c.Power = float64(gb.Utilization), gb.Temperature, gb.Power
+	c.MemoryUsed = gb.Used * mib
+	c.MemoryTotal = gb.Total * mib
+	c.SharedMemory = gb.Shared
+	c.Utilization = float64(gb.Utilization)
+	c.Temperature = gb.Temperature
+	c.Power = gb.Power
 	c.UtilizationUnknown = gb.LoadUnknown
 	for _, p := range gb.Foreign {
 		c.Processes = append(c.Processes, api.GPUProcess{PID: p.PID, Name: p.Name, User: p.User, Memory: p.Used * mib, Experiment: p.Experiment, Harmless: p.Harmless})

@@ -45,13 +45,15 @@ func (m *GPUMemory) Run(ctx context.Context) error {
 }
 
 func (m *GPUMemory) look(ctx context.Context, r gpu.Reading) {
-	v, running := m.State.View(), m.Owners()
+	v := m.State.View()
+	running := m.Owners()
 	ended := func(token fsm.Token) bool {
 		a := v.Attempt(token)
 		return a == nil || !a.Open()
 	}
 	m.killed = slices.DeleteFunc(m.killed, ended)
-	shared, unified := map[string]GPUUse{}, map[fsm.Token]uint64{}
+	shared := map[string]GPUUse{}
+	unified := map[fsm.Token]uint64{}
 	for _, g := range r.GPUs {
 		holders := v.Holders(g.UUID)
 		if g.State != gpu.OK || len(holders) == 0 { // an unresponsive GPU shows stale values
@@ -71,7 +73,8 @@ func (m *GPUMemory) look(ctx context.Context, r gpu.Reading) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.shared, m.unified = shared, unified
+	m.shared = shared
+	m.unified = unified
 	maps.DeleteFunc(m.peaks, func(token fsm.Token, _ uint64) bool { return ended(token) })
 }
 

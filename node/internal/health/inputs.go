@@ -58,7 +58,8 @@ func newInputReport(t sched.InputStatus) inputReport {
 			r.Lacks = append(r.Lacks, key)
 		}
 	}
-	r.Has, r.Lacks = r.Has[:min(len(r.Has), maxDirectories)], r.Lacks[:min(len(r.Lacks), maxDirectories)]
+	r.Has = r.Has[:min(len(r.Has), maxDirectories)]
+	r.Lacks = r.Lacks[:min(len(r.Lacks), maxDirectories)]
 	// The newest submissions are left out, since they are the last to start.
 	for _, batch := range slices.Sorted(maps.Keys(t.Outages))[:min(len(t.Outages), maxOutages)] {
 		if r.Outages == nil {
@@ -72,7 +73,8 @@ func newInputReport(t sched.InputStatus) inputReport {
 func (r inputReport) status() sched.InputStatus {
 	t := sched.InputStatus{Rate: r.Rate}
 	if r.Room != nil {
-		t.Room, t.RoomKnown = *r.Room, true
+		t.Room = *r.Room
+		t.RoomKnown = true
 	}
 	for _, x := range r.Transfers {
 		t.Transfers = append(t.Transfers, sched.Transfer(x))

@@ -54,7 +54,8 @@ func TestInputStatusNeverOverflowsAReport(t *testing.T) {
 }
 
 func TestDeviceShowsTransfersWhileItIsHeard(t *testing.T) {
-	v, n := fsm.New().View(), &fsm.Node{ID: "n"}
+	v := fsm.New().View()
+	n := &fsm.Node{ID: "n"}
 	h := membership.Health{Payload: encodeInputs(t, sched.InputStatus{Transfers: []sched.Transfer{{Tree: "a", Done: 25, Total: 100, Rate: 10}}})}
 	want := []api.Incoming{{Tree: "a", TransferProgress: api.TransferProgress{Done: 25, Total: 100, Fraction: 0.25, Rate: 10, Left: new(8.0)}}}
 	if diff := cmp.Diff(want, Device(v, n, h, true).Incoming); diff != "" {

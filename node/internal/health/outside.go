@@ -72,7 +72,8 @@ func (p *foreignProcess) matters() bool { return p.active || !p.small }
 // update takes in a reading, unless it is no newer than the last one. o.mu must be held.
 func (o *Outside) update(r gpu.Reading) {
 	if o.gpus == nil {
-		o.gpus, o.used = map[string]*watchedGPU{}, map[string]time.Duration{}
+		o.gpus = map[string]*watchedGPU{}
+		o.used = map[string]time.Duration{}
 	} else if !r.Taken.After(o.taken) {
 		return
 	}
@@ -81,7 +82,8 @@ func (o *Outside) update(r gpu.Reading) {
 		passed = 0
 	}
 	o.taken = r.Taken
-	open, owners := o.Open(), sync.OnceValue(o.Owners)
+	open := o.Open()
+	owners := sync.OnceValue(o.Owners)
 	for _, g := range r.GPUs {
 		w := o.gpus[g.UUID]
 		if w == nil {
@@ -91,7 +93,8 @@ func (o *Outside) update(r gpu.Reading) {
 		var holders []fsm.Token
 		for _, a := range open {
 			if slices.Contains(a.GPUs, g.UUID) {
-				holders, w.heldAt = append(holders, a.Token), r.Taken
+				holders = append(holders, a.Token)
+				w.heldAt = r.Taken
 			}
 		}
 		w.classify(g, holders, owners, r.Taken)
@@ -111,7 +114,8 @@ func (w *watchedGPU) held(now time.Time) bool { return now.Sub(w.heldAt) < loadL
 
 // classify separates the processes of a GPU's holders from the foreign ones.
 func (w *watchedGPU) classify(g gpu.GPU, holders []fsm.Token, owners func() Owners, now time.Time) {
-	own, foreign := map[int]bool{}, map[int]*foreignProcess{}
+	own := map[int]bool{}
+	foreign := map[int]*foreignProcess{}
 	for _, p := range g.Processes {
 		if w.own[p.PID] && w.held(now) {
 			own[p.PID] = true
@@ -138,7 +142,8 @@ func (w *watchedGPU) classify(g gpu.GPU, holders []fsm.Token, owners func() Owne
 		// A container that a run starts itself descends from its runtime's daemon.
 		maps.DeleteFunc(foreign, func(pid int, _ *foreignProcess) bool { return w.foreign[pid] == nil && inContainer(pid) })
 	}
-	w.own, w.foreign = own, foreign
+	w.own = own
+	w.foreign = foreign
 }
 
 // measure determines which foreign processes compute. Without the driver's figures for each
@@ -162,10 +167,12 @@ func (w *watchedGPU) measure(g gpu.GPU, now time.Time) {
 			computes = !p.small || !large
 		}
 		if computes && (!p.small || !isDesktop(p.Name)) {
-			p.computedAt, p.wasIdle = now, false
+			p.computedAt = now
+			p.wasIdle = false
 			w.guessed = !g.ProcessLoads && (ambiguous || len(w.foreign) > 1)
 		} else {
-			p.idleWith, p.wasIdle = p.MemoryUsed, true
+			p.idleWith = p.MemoryUsed
+			p.wasIdle = true
 		}
 		p.active = !p.computedAt.IsZero() && now.Sub(p.computedAt) < outsideGrace
 	}
@@ -202,7 +209,8 @@ func (w *watchedGPU) remember(now time.Time) (accounts []string) {
 	}
 	w.peak = max(w.peak, memory)
 	if len(processes) > 0 && processes[0].matters() {
-		w.largest, w.largestAt = *processes[0], now
+		w.largest = *processes[0]
+		w.largestAt = now
 	}
 	return accounts
 }

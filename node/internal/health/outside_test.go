@@ -51,7 +51,8 @@ func (w *watched) reading() gpu.Reading { return gpu.Reading{GPUs: []gpu.GPU{w.g
 // who has computed, and for how many more seconds that counts after their exit.
 func (w *watched) pass(d time.Duration, load int, processes []gpu.Process, want string) {
 	w.t.Helper()
-	w.gpu.Utilization, w.gpu.Processes = load, processes
+	w.gpu.Utilization = load
+	w.gpu.Processes = processes
 	var b GPUReport
 	for range d / time.Second {
 		w.now = w.now.Add(time.Second)
@@ -80,7 +81,8 @@ func (w *watched) wantUsed(want ...fsm.OutsideTime) {
 }
 
 func TestOutsideWorkKeepsAGPUForTenMinutes(t *testing.T) {
-	w, bob := newWatched(t), []gpu.Process{process("bob", 11000)}
+	w := newWatched(t)
+	bob := []gpu.Process{process("bob", 11000)}
 	w.pass(time.Minute, 0, bob, "foreign") // it has not computed yet
 	w.pass(time.Minute, 100, bob, "foreign [bob] 0")
 	w.pass(time.Minute, 0, nil, "[bob] 540")
@@ -127,7 +129,8 @@ func TestUsersShareTheTimeOfAGPU(t *testing.T) {
 }
 
 func TestTheLoadOfARunIsNotOutsideWork(t *testing.T) {
-	w, notebook := newWatched(t), process("bob", 3000)
+	w := newWatched(t)
+	notebook := process("bob", 3000)
 	own := gpu.Process{PID: child(t, markOf("n")), Name: "python", User: "ana", MemoryUsed: 9 << 30}
 	unseen := gpu.Process{PID: noPID, MemoryUsed: 2 << 30} // as a node in a container sees a run's
 	w.pass(time.Second, 0, []gpu.Process{notebook}, "foreign")
@@ -168,7 +171,8 @@ func TestOutsideTimeIsCommittedInFewEntries(t *testing.T) {
 	f := fixture.EmptyReplica(t)
 	f.Must(&fsm.Found{Version: fsm.Newest, Cluster: "c", Name: "lab", Node: fixture.Machine(fixture.NodeA, "a")})
 	synctest.Test(t, func(t *testing.T) {
-		w, entries := newWatched(t), 0
+		w := newWatched(t)
+		entries := 0
 		u := &OutsideUsage{Self: fixture.NodeA, Outside: w.Outside, View: f.View, Logger: fixture.Quiet()}
 		u.Commit = func(_ context.Context, e fsm.Entry) (fsm.Result, error) {
 			entries++

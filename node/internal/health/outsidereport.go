@@ -55,7 +55,8 @@ func (w *watchedGPU) describe(b *GPUReport, now time.Time) {
 	for _, p := range w.sorted() {
 		b.ForeignUsed += p.MemoryUsed / mib
 		if p.active {
-			accounts, left = append(accounts, p.User), 0
+			accounts = append(accounts, p.User)
+			left = 0
 		}
 		if len(b.Foreign) < maxForeign {
 			b.Foreign = append(b.Foreign, processReport{

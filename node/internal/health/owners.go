@@ -49,7 +49,8 @@ func (o Owners) of(pid int) (attempt fsm.Token, visible bool) {
 				return token, true
 			}
 		}
-		line, pid = append(line, pid), s.Parent
+		line = append(line, pid)
+		pid = s.Parent
 	}
 	for _, pid := range line {
 		mark := proc.Of(pid).Getenv(supervisor.MarkVariable)

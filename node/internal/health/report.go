@@ -278,7 +278,8 @@ func (b Report) SchedHealth(n *fsm.Node) sched.Health {
 				Exclusive: gb.Exclusive, ForeignMemory: gb.ForeignUsed * mib, Outside: gb.Outside.use(),
 			}
 			if gh.Foreign {
-				gh.ForeignUser, gh.Astray = gb.Foreign[0].User, gb.Foreign[0].Experiment
+				gh.ForeignUser = gb.Foreign[0].User
+				gh.Astray = gb.Foreign[0].Experiment
 			}
 		}
 		h.GPUs = append(h.GPUs, gh)

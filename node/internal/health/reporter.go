@@ -53,7 +53,9 @@ func (b *Reporter) Run(ctx context.Context) error {
 	publish := true
 	var said NodeAlerts
 	for n := 0; ; n++ {
-		changed, leader, room := b.Monitor.Changed(), b.Member.LeaderChanged(), b.Disk.DiskChanged()
+		changed := b.Monitor.Changed()
+		leader := b.Member.LeaderChanged()
+		room := b.Disk.DiskChanged()
 		reading := b.Monitor.Reading()
 		word := NewReport(reading, b.Outside).WithDisk(b.Disk)
 		var checked <-chan struct{}

@@ -33,7 +33,8 @@ func (b Report) usage(v fsm.View) (all []api.RunResources) {
 		if a := v.Attempt(u.Token); a == nil || !a.Open() {
 			continue
 		}
-		cpus, memory := float64(u.CPU[0])/1000, u.Memory[0]*mib
+		cpus := float64(u.CPU[0]) / 1000
+		memory := u.Memory[0] * mib
 		all = append(all, api.RunResources{Token: u.Token, Resources: api.Resources{
 			CPUs: &cpus, PeakCPUs: float64(u.CPU[1]) / 1000, CPUShare: float64(u.CPU[2]) / 1000, CPUSeconds: float64(u.CPU[3]),
 			Memory: &memory, PeakMemory: u.Memory[1] * mib, MemoryShare: u.Memory[2] * mib, PeakShm: u.Memory[3] * mib,

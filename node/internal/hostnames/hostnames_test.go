@@ -10,7 +10,8 @@ import (
 
 func TestTheFullNameIsLookedUpOnDemand(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		full, lookups := "", 0
+		full := ""
+		lookups := 0
 		n := &Names{hostname: "gpu3", known: []string{"gpu3", "cvlab.uni.example"}, lookup: func(host string) string {
 			if lookups++; host != "gpu3" {
 				t.Errorf("looked up %s", host)

@@ -46,15 +46,18 @@ func explainHTTPS(w http.ResponseWriter, r *http.Request, host string) {
 	if slices.Contains([]string{http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete}, r.Method) {
 		method = r.Method
 	}
-	curl, data := "curl --cacert cvlab.pem -H 'Authorization: Bearer '$(cat cvlab.token)", ""
+	curl := "curl --cacert cvlab.pem -H 'Authorization: Bearer '$(cat cvlab.token)"
+	data := ""
 	if method != http.MethodGet {
 		curl += " -X " + method
 	}
 	if r.ContentLength != 0 {
-		curl, data = curl+" -H 'Content-Type: application/json' -d @data.json", "json=data, "
+		curl = curl + " -H 'Content-Type: application/json' -d @data.json"
+		data = "json=data, "
 	}
 	problem := api.NewError(http.StatusUpgradeRequired, detail, message.New("https.hint"))
-	problem.Codes, problem.Help = nil, "api#certificates" // users read this response as it is
+	problem.Codes = nil
+	problem.Help = "api#certificates" // users read this response as it is
 	w.Header().Set("Content-Type", "application/problem+json")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.WriteHeader(problem.Status)

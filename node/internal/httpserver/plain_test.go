@@ -35,7 +35,8 @@ func TestPlainHTTPFromAnotherMachine(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := httptest.NewRequestWithContext(context.WithValue(t.Context(), http.LocalAddrContextKey, own), c.method, c.url, strings.NewReader(c.body))
-			r.RemoteAddr, r.Header = "192.0.2.7:999", c.header
+			r.RemoteAddr = "192.0.2.7:999"
+			r.Header = c.header
 			w := httptest.NewRecorder()
 			h.ServeHTTP(w, r)
 			if c.want == nil {

@@ -113,7 +113,8 @@ func (t *exportTree) add(dir string, text []byte) error {
 	case e.Class.Infrastructure(): // it would count against this machine
 		r.class = fsm.ClassUserError
 	}
-	r.started, r.ended = *e.StartedAt, *e.EndedAt
+	r.started = *e.StartedAt
+	r.ended = *e.EndedAt
 	if r.ended.Before(r.started) { // by the clocks of different machines
 		r.started = r.ended
 	}
@@ -136,11 +137,13 @@ func (t *exportTree) add(dir string, text []byte) error {
 // addPart adds the files of a part twice: to its own attempt, and to the single attempt of a new
 // experiment, whose log is that of all attempts.
 func (t *exportTree) addPart(r *pastRun, p api.ExportedPart) {
-	x, dir := r.export, path.Join(r.export.dir, p.Dir)
+	x := r.export
+	dir := path.Join(r.export.dir, p.Dir)
 	if len(x.attempts) == 0 || x.attempts[len(x.attempts)-1].attempt != p.Attempt {
 		x.attempts = append(x.attempts, pastPart{attempt: p.Attempt})
 	}
-	own, merged := &x.attempts[len(x.attempts)-1], &r.parts[0]
+	own := &x.attempts[len(x.attempts)-1]
+	merged := &r.parts[0]
 	aside := path.Join(otherParts, strings.TrimPrefix(p.Dir, "attempts/"))
 	manifest := t.readManifest(dir)
 	describe := func(from, to string) pastFile {
@@ -196,7 +199,9 @@ func (t *exportTree) addPart(r *pastRun, p api.ExportedPart) {
 		case p.Rank > 0:
 			addFile(f.from, name)
 		default:
-			own.records, merged.records, r.size = append(own.records, f), append(merged.records, f), r.size+info.Size()
+			own.records = append(own.records, f)
+			merged.records = append(merged.records, f)
+			r.size = r.size + info.Size()
 		}
 	}
 }

@@ -169,7 +169,8 @@ func (m *Importer) nextBatch(ctx context.Context, found []*pastRun, q api.Import
 		case a.known != nil && len(a.parts) == 0:
 			a.line.State = api.ImportKnown
 			if a.known.FilesDeleted != nil && r.export != nil && r.count() > 0 {
-				a.line.State, a.err = api.ImportLeftOut, fmt.Errorf("its files were deleted from experiment %d; to get them back as a new experiment, import with --project", a.known.ID)
+				a.line.State = api.ImportLeftOut
+				a.err = fmt.Errorf("its files were deleted from experiment %d; to get them back as a new experiment, import with --project", a.known.ID)
 			}
 		case q.DryRun:
 			a.line.State = api.ImportWould
@@ -351,7 +352,8 @@ func (a *importItem) warn(text string) {
 // told is the line about a run.
 func (a *importItem) told() api.Imported {
 	if a.err != nil {
-		a.line.State, a.line.Message = api.ImportLeftOut, a.err.Error()
+		a.line.State = api.ImportLeftOut
+		a.line.Message = a.err.Error()
 	}
 	return a.line
 }
@@ -362,7 +364,11 @@ func (m *importing) command(ctx context.Context, a *importItem) *fsm.Import {
 	c := &fsm.Import{Node: m.Member.ID(), Origin: r.origin, Spec: r.spec(), StartedAt: r.started.UTC(), EndedAt: r.ended.UTC(), Class: r.class, Message: message.Plain(r.message)}
 	var err error
 	if x := r.export; x != nil {
-		c.Results, c.User, c.Tags, c.Notes, c.ExitCode = x.Results, x.Run.User, x.Run.Tags, x.Run.Notes, x.Run.ExitCode
+		c.Results = x.Results
+		c.User = x.Run.User
+		c.Tags = x.Run.Tags
+		c.Notes = x.Run.Notes
+		c.ExitCode = x.Run.ExitCode
 		var got spec.Received
 		for _, p := range x.Run.Received {
 			got.Parameters = append(got.Parameters, spec.Parameter{Key: p.Key, Value: p.Value})
@@ -405,7 +411,8 @@ func (m *importing) commit(ctx context.Context, c fsm.Command) (fsm.Result, erro
 // copy brings a run's files to its place in the stage, as the run itself would have left them.
 func (m *importing) copy(ctx context.Context, a *importItem) error {
 	for _, p := range a.parts {
-		dir, mode := a.staged(p), fs.FileMode(0o755)
+		dir := a.staged(p)
+		mode := fs.FileMode(0o755)
 		if a.run.export != nil { // it may be of a private project, and its files are not masked
 			mode = 0o700
 		}

@@ -164,7 +164,8 @@ func (w *wandbTree) run(parts []wandbPart) *pastRun {
 	name := cmp.Or(validName(last.ID), "wandb")
 	var settings []formats.WandbSetting
 	for _, p := range parts {
-		name, settings = cmp.Or(validName(p.Name), name), append(settings, p.Config...)
+		name = cmp.Or(validName(p.Name), name)
+		settings = append(settings, p.Config...)
 		dir := path.Dir(p.file)
 		to := path.Join("wandb", path.Base(dir))
 		if dir == "." {

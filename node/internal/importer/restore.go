@@ -16,7 +16,8 @@ import (
 // match returns the experiment that a run already is, or nil, and its parts as that has them. With
 // asNew, an exported run whose files were deleted here gets another experiment.
 func (r *pastRun) match(v fsm.View, asNew bool) (*fsm.Experiment, []pastPart) {
-	e, parts := v.ByOrigin(r.origin), r.parts
+	e := v.ByOrigin(r.origin)
+	parts := r.parts
 	x := r.export
 	if x == nil {
 		return e, parts
@@ -24,9 +25,11 @@ func (r *pastRun) match(v fsm.View, asNew bool) (*fsm.Experiment, []pastPart) {
 	// After a restore from an older backup, the cluster may know the run but not its end.
 	last := x.Run.Attempts[len(x.Run.Attempts)-1]
 	if a := v.Attempt(last.Token); a != nil && a.Class == last.Class && api.ExportKey(v.Experiment(a.Experiment)) == x.Key {
-		e, parts = v.Experiment(a.Experiment), x.attempts
+		e = v.Experiment(a.Experiment)
+		parts = x.attempts
 	} else if same := x.submission(v); same != nil && same.ImportedAttempt > 0 && numbered(v, same.ID, same.ImportedAttempt).EndedAt.Equal(r.ended) {
-		e, parts = same, slices.Clone(r.parts)
+		e = same
+		parts = slices.Clone(r.parts)
 		parts[0].attempt = same.ImportedAttempt
 	}
 	if e != nil && e.FilesDeleted != nil && asNew {
@@ -79,7 +82,8 @@ func (m *importing) withhold(ctx context.Context, a *importItem) error {
 // prepareProjects gives new projects the settings of their newest exported run. It returns the
 // reasons why runs of private projects must not be added.
 func (m *importing) prepareProjects(ctx context.Context, found []*pastRun, q api.ImportRequest) map[*pastRun]error {
-	newest, exists := map[string]*exportedRun{}, map[string]bool{}
+	newest := map[string]*exportedRun{}
+	exists := map[string]bool{}
 	for _, r := range found {
 		if x := newest[r.project]; r.export != nil && (x == nil || r.export.ExportedAt.After(x.ExportedAt)) {
 			newest[r.project] = r.export
@@ -89,7 +93,8 @@ func (m *importing) prepareProjects(ctx context.Context, found []*pastRun, q api
 	for e := range v.Experiments() {
 		exists[e.Project] = true
 	}
-	refused, failed := map[*pastRun]error{}, map[string]error{}
+	refused := map[*pastRun]error{}
+	failed := map[string]error{}
 	for _, r := range found {
 		p := v.Project(r.project)
 		if r.export == nil || !r.export.Project.Private || (p != nil && p.Private) {

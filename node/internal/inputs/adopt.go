@@ -23,7 +23,9 @@ func (o *Originals) adopt(ctx context.Context, id trees.ID, t *fsm.Tree) bool {
 		if t.Kind == fsm.TreeEnvironment && localdata.Shared(dir) {
 			continue
 		}
-		same, err, began := false, o.probe(ctx, t.Owner, dir), time.Now()
+		same := false
+		err := o.probe(ctx, t.Owner, dir)
+		began := time.Now()
 		if err == nil {
 			same, err = o.compare(ctx, id, t, dir)
 		}

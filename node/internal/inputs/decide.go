@@ -144,7 +144,8 @@ func backUpDelay(t *fsm.Tree, self string, candidates []string) (time.Duration, 
 		sum := sha256.Sum256([]byte(t.ID + node))
 		return string(sum[:])
 	}
-	turn, mine := 0, rank(self)
+	turn := 0
+	mine := rank(self)
 	for _, node := range candidates {
 		if t.Holder(node) == nil && strings.Compare(rank(node), mine) < 0 {
 			turn++

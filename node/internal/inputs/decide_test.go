@@ -59,7 +59,8 @@ func TestDecide(t *testing.T) {
 }
 
 func TestMachinesTakeTurnsToBackUpAnEnvironment(t *testing.T) {
-	since, nodes := time.Unix(1000, 0), []string{"a", "b", "c", "d"}
+	since := time.Unix(1000, 0)
+	nodes := []string{"a", "b", "c", "d"}
 	environment := func(more ...fsm.Holder) *fsm.Tree {
 		holders := append([]fsm.Holder{{Node: "a", State: fsm.HolderComplete, Since: since}}, more...)
 		return &fsm.Tree{TreeInfo: fsm.TreeInfo{ID: "tree", Kind: fsm.TreeEnvironment}, Holders: holders}
@@ -80,7 +81,8 @@ func TestMachinesTakeTurnsToBackUpAnEnvironment(t *testing.T) {
 		t.Errorf("turns after a failure = %v", got)
 	}
 	unsubmitted, dataset := environment(), environment()
-	unsubmitted.KeepUntil, dataset.Kind = since, fsm.TreeDataset
+	unsubmitted.KeepUntil = since
+	dataset.Kind = fsm.TreeDataset
 	for name, tree := range map[string]*fsm.Tree{
 		"being copied": environment(fsm.Holder{Node: "b", State: fsm.HolderWanted}),
 		"shared home":  environment(fsm.Holder{Node: "b", State: fsm.HolderComplete, Original: true}),

@@ -30,7 +30,8 @@ func (s *Scans) describe(ctx context.Context, r trees.Result, dir string) fsm.Tr
 		s.opts.Logger.InfoContext(ctx, "could not measure a tree; its disk usage is estimated", "tree", r.ID, "error", err)
 		return info
 	}
-	info.DiskBytes, info.SharedBytes = bytes, shared
+	info.DiskBytes = bytes
+	info.SharedBytes = shared
 	return info
 }
 

@@ -104,7 +104,8 @@ func (a *API) differsOp() operation[comparison, bool] {
 }
 
 func (o *Originals) differs(ctx context.Context, q comparison) (bool, error) {
-	t, dir := o.view().Tree(q.Input.Tree), q.Input.Path
+	t := o.view().Tree(q.Input.Tree)
+	dir := q.Input.Path
 	id, err := trees.ParseID(q.Input.Tree)
 	if err != nil || t == nil {
 		return false, trees.ErrNotFound
@@ -113,7 +114,10 @@ func (o *Originals) differs(ctx context.Context, q comparison) (bool, error) {
 		return false, nil
 	}
 	var holds, same bool
-	err = o.examine(ctx, q.User, dir, func() { holds, same = localdata.Holds(dir), o.isSource(t, dir) })
+	err = o.examine(ctx, q.User, dir, func() {
+		holds = localdata.Holds(dir)
+		same = o.isSource(t, dir)
+	})
 	if err != nil || !holds || (same && t.User() == q.User) {
 		return false, err
 	}

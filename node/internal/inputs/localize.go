@@ -33,7 +33,8 @@ func (f *fetcher) localize(ctx context.Context, id trees.ID, t *fsm.Tree) error 
 		return nil // the loop reports the loss
 	}
 	c := f.completion(id)
-	c.Final, c.Reason = true, reason
+	c.Final = true
+	c.Reason = reason
 	_, err := f.persist(ctx, f.self, c)
 	return err
 }

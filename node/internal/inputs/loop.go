@@ -102,7 +102,9 @@ func (l *loop) follow(ctx context.Context) error {
 					l.space.stale.send()
 				}
 			}
-			seen, needed, woken = v, now, false
+			seen = v
+			needed = now
+			woken = false
 		}
 		// A busy cluster changes its state hundreds of times per second.
 		if err := backoff.Sleep(ctx, min(max(20*time.Since(began), 5*time.Millisecond), time.Second)); err != nil {
@@ -147,7 +149,8 @@ func (l *loop) pass(v fsm.View, now, before needs, next *earliest) {
 	defer l.mu.Unlock()
 	maps.DeleteFunc(l.records, func(id trees.ID, r *record) bool { return !ids[id] && r.doing == idle })
 	for id := range ids {
-		r, batch := l.recordOf(id), now.trees[id.String()]
+		r := l.recordOf(id)
+		batch := now.trees[id.String()]
 		if (batch == 0 && v.TreeUsers(id.String()) == 0) || l.opts.NoExec {
 			r.neededAt = time.Time{}
 		} else if batch > before.trees[id.String()] || r.neededAt.IsZero() {
@@ -188,8 +191,10 @@ func (l *loop) factsOf(v fsm.View, id trees.ID, r *record) facts {
 	f.disk, f.known = l.cache.Info(id)
 	f.source = f.disk.Copy && l.sourceOf(v, id.String()) != nil
 	lost := f.here != nil && f.here.State == fsm.HolderFailed && f.here.Original
-	r.inherited, r.damaged = r.inherited && f.here == nil && f.disk.Copy, r.damaged && f.disk.Copy
-	f.inherited, f.damaged = r.inherited, r.damaged
+	r.inherited = r.inherited && f.here == nil && f.disk.Copy
+	r.damaged = r.damaged && f.disk.Copy
+	f.inherited = r.inherited
+	f.damaged = r.damaged
 	r.nextLook = l.originals.nextLook(id, r.neededAt, lost)
 	f.due = !time.Now().Before(r.nextLook)
 	return f
@@ -236,7 +241,8 @@ func (l *loop) finish(ctx context.Context, id trees.ID, act action, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	r := l.recordOf(id)
-	r.doing, r.cancel = idle, nil
+	r.doing = idle
+	r.cancel = nil
 	if err == nil || ctx.Err() != nil {
 		r.failures = 0
 		l.fetcher.reset(id)
@@ -334,7 +340,8 @@ func (l *loop) claim(ctx context.Context, id trees.ID) (release func()) {
 	if r.doing != idle {
 		return nil
 	}
-	r.doing, r.cancel = evicting, func() {}
+	r.doing = evicting
+	r.cancel = func() {}
 	return func() { l.finish(ctx, id, evicting, nil) }
 }
 

@@ -71,7 +71,8 @@ func (o *Originals) looked(id trees.ID, began time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	r := o.recordOf(id)
-	r.lookedAt, r.took = time.Now(), o.costOf(id, time.Since(began))
+	r.lookedAt = time.Now()
+	r.took = o.costOf(id, time.Since(began))
 }
 
 // costOf returns the duration of a look without what can only have been a wait for a file server.
@@ -224,7 +225,8 @@ func (o *Originals) giveUp(ctx context.Context, id trees.ID, cause error) {
 // withdraw reports that this machine no longer has a tree. If the machine is a dataset's source,
 // the failure stays in the state, so that the owner sees it. Any other can simply get a copy.
 func (o *Originals) withdraw(ctx context.Context, id trees.ID, cause error) error {
-	v, key := o.view(), id.String()
+	v := o.view()
+	key := id.String()
 	h := v.Tree(key).Holder(o.self)
 	if h == nil || h.State != fsm.HolderComplete {
 		return nil

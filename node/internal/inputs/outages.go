@@ -54,7 +54,9 @@ func (o *Outages) ask(mount string) (deadline time.Time, answered <-chan struct{
 	defer o.mu.Unlock()
 	s := cmp.Or(o.servers[mount], &fileServer{})
 	if s.answered == nil || chans.IsClosed(s.answered) {
-		o.servers[mount], s.askedAt, s.answered = s, time.Now(), make(chan struct{})
+		o.servers[mount] = s
+		s.askedAt = time.Now()
+		s.answered = make(chan struct{})
 		go o.request(mount, s) // it cannot be interrupted
 	}
 	return s.askedAt.Add(answerTime), s.answered

@@ -14,7 +14,8 @@ import (
 )
 
 func TestAServerIsSilentOnlyDuringItsOutage(t *testing.T) {
-	server, o := nas.Mount(t, t.TempDir()), &Outages{servers: map[string]*fileServer{}}
+	server := nas.Mount(t, t.TempDir())
+	o := &Outages{servers: map[string]*fileServer{}}
 	for _, want := range [][]string{nil, {server.Dir}, nil} {
 		server.Down.Store(want != nil)
 		if got := o.Silent(t.Context(), []string{server.Dir + "/a", server.Dir + "/b", "/proc"}); !slices.Equal(got, want) {
@@ -33,7 +34,8 @@ func TestAStalledCheckKeepsTheOriginal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		// It has no member, so an attempt to withdraw the holder would panic.
 		o := &Originals{machine: &machine{cache: cache}, records: map[trees.ID]*original{}}
-		began, c := time.Now(), newCheck()
+		began := time.Now()
+		c := newCheck()
 		_ = o.watch.run(t.Context(), dir, stallTime, func(context.Context, func()) error { <-c.done; return nil }) // stalls
 		o.runCheck(t.Context(), tree.ID, c)
 		if info, _ := cache.Info(tree.ID); !errors.Is(c.err, errStalled) || info.Original == "" {

@@ -26,7 +26,8 @@ type registered struct {
 func (s *Scans) register(ctx context.Context, order server.ScanOrder, progress func(trees.Progress)) (registered, error) {
 	header := trees.Header{Owner: order.User, Kind: trees.Dataset, Lineage: order.Dataset}
 	if order.Dataset == "" {
-		header.Kind, header.Lineage = trees.Environment, order.Path
+		header.Kind = trees.Environment
+		header.Lineage = order.Path
 	}
 	unlock, err := s.lineages.lock(ctx, lineageOf(header))
 	if err != nil {
@@ -70,11 +71,13 @@ func (s *Scans) registerDataset(ctx context.Context, order server.ScanOrder, hea
 	}
 	s.originals.looked(result.ID, time.Now().Add(-min(time.Since(began), time.Second)))
 
-	r, name := registered{Result: result}, fsm.DatasetName{Owner: order.User, Name: order.Dataset}
+	r := registered{Result: result}
+	name := fsm.DatasetName{Owner: order.User, Name: order.Dataset}
 	info := s.describe(ctx, result, order.Path)
 	var intact []string
 	if d := s.view().Dataset(name); d != nil {
-		r.unchanged, intact = d.Current().Tree == info.ID, s.intactVersions(ctx, d, info.ID)
+		r.unchanged = d.Current().Tree == info.ID
+		intact = s.intactVersions(ctx, d, info.ID)
 	}
 	var c fsm.Command = &fsm.AddDataset{Name: order.Dataset, Node: s.self, Path: order.Path, Hub: hub, Tree: info, Intact: intact}
 	if order.Update {
@@ -128,7 +131,8 @@ func (s *Scans) registerEnvironment(ctx context.Context, order server.ScanOrder,
 		err := s.asUser(ctx, order.User, func() error {
 			env, err := envtree.Inspect("/", order.Path)
 			if err == nil {
-				header.Include, header.Exclude = env.Include, env.Exclude
+				header.Include = env.Include
+				header.Exclude = env.Exclude
 			}
 			return err
 		})
@@ -146,9 +150,11 @@ func (s *Scans) registerEnvironment(ctx context.Context, order server.ScanOrder,
 	}
 	defer lease.Release()
 
-	r, info := registered{Result: result}, s.describe(ctx, result, order.Path)
+	r := registered{Result: result}
+	info := s.describe(ctx, result, order.Path)
 	if t := s.view().Tree(info.ID); t != nil {
-		r.unchanged, info = true, t.TreeInfo
+		r.unchanged = true
+		info = t.TreeInfo
 	} else {
 		platform, err := envtree.PlatformOf(ctx, lease.Dir, order.Path, s.opts.Glibc)
 		if err != nil {

@@ -52,7 +52,10 @@ func (c *scan) progress(p trees.Progress) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.endedAt.IsZero() { // an abandoned call may still report
-		c.status.Files, c.status.Bytes, c.status.TotalFiles, c.status.TotalBytes = p.Files, p.Bytes, p.TotalFiles, p.TotalBytes
+		c.status.Files = p.Files
+		c.status.Bytes = p.Bytes
+		c.status.TotalFiles = p.TotalFiles
+		c.status.TotalBytes = p.TotalBytes
 	}
 }
 
@@ -140,8 +143,14 @@ func (s *Scans) runScan(ctx context.Context, c *scan, order server.ScanOrder) {
 	c.endedAt = time.Now()
 	switch {
 	case err == nil:
-		out.State, out.Index, out.Unchanged, out.Version = api.ScanDone, result.index, result.unchanged, result.version
-		out.Files, out.TotalFiles, out.Bytes, out.TotalBytes = result.Files, result.Files, result.Bytes, result.Bytes
+		out.State = api.ScanDone
+		out.Index = result.index
+		out.Unchanged = result.unchanged
+		out.Version = result.version
+		out.Files = result.Files
+		out.TotalFiles = result.Files
+		out.Bytes = result.Bytes
+		out.TotalBytes = result.Bytes
 		out.Trees = []api.ScannedTree{{ID: result.ID.String(), Path: order.Path, Bytes: result.Bytes, Files: result.Files, NewBytes: result.NewBytes}}
 		if order.Dataset != "" {
 			out.Dataset = order.User + "/" + order.Dataset

@@ -150,7 +150,8 @@ func (s *Space) makeRoom(ctx context.Context, tree trees.Summary, need int64) er
 		if err != nil {
 			return err
 		}
-		lack, withinLimit := need-s.available(m, 0, 0), need <= s.limit-m.used
+		lack := need - s.available(m, 0, 0)
+		withinLimit := need <= s.limit-m.used
 		spare := s.budget.Offered(diskbudget.Spare)
 		switch {
 		case need > s.available(m, m.evictable, s.yieldable()):
@@ -186,7 +187,9 @@ func (s *Space) measure(ctx context.Context, asking trees.ID) (m measurement, vi
 			m.environments += u.Share
 		}
 	}
-	m.used, m.room, victims = usage.Total, s.budget.Room(diskbudget.Input)-m.pending, s.victims()
+	m.used = usage.Total
+	m.room = s.budget.Room(diskbudget.Input) - m.pending
+	victims = s.victims()
 	var idle int64
 	for _, id := range victims {
 		m.evictable += usage.Trees[id].Share
@@ -246,7 +249,8 @@ func hasStandIn(t *fsm.Tree, self string, online map[string]bool) bool {
 // another transfer being ordered. Protecting more would let runs that wait for different trees
 // block each other.
 func awaitedOn(v fsm.View, node string) map[string]bool {
-	awaited, seen := map[string]bool{}, map[uint64]bool{}
+	awaited := map[string]bool{}
+	seen := map[uint64]bool{}
 	n := v.Node(node)
 	if n == nil || n.NoExec {
 		return awaited

@@ -39,7 +39,8 @@ type Reporter struct {
 func (r *Reporter) InputStatus() sched.InputStatus {
 	t := sched.InputStatus{Directories: r.views.addTo(r.directories.results()), Outages: r.outages.results()}
 	if m := r.space.last.Load(); m != nil {
-		t.Room, t.RoomKnown = max(0, r.space.available(*m, m.evictable, r.space.yieldable())+m.pending), true
+		t.Room = max(0, r.space.available(*m, m.evictable, r.space.yieldable())+m.pending)
+		t.RoomKnown = true
 	}
 	for _, id := range r.incoming() {
 		p, active := r.fetcher.progress(id)
@@ -116,7 +117,8 @@ func (d *directories) refresh(needed map[sched.Directory]uint64, next *earliest)
 		case batch <= dir.batch && time.Now().Before(due):
 			next.add(due)
 		default:
-			dir.probing, dir.batch = true, batch
+			dir.probing = true
+			dir.batch = batch
 			d.probing++
 			d.background.start(func(ctx context.Context) { d.probeDirectory(ctx, name, dir) })
 		}
@@ -131,10 +133,12 @@ func (d *directories) probeDirectory(ctx context.Context, name sched.Directory, 
 	defer d.wakeup.send()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	dir.probing, dir.probedAt = false, time.Now()
+	dir.probing = false
+	dir.probedAt = time.Now()
 	d.probing--
 	if !isOutage && (!dir.known || dir.present != present) {
-		dir.known, dir.present = true, present
+		dir.known = true
+		dir.present = present
 		d.news.announce()
 	}
 }

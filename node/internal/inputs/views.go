@@ -61,7 +61,8 @@ func (w *Views) addTo(keys map[string]bool) map[string]bool {
 // follow keeps the views in line with the queue, until ctx is done.
 func (w *Views) follow(ctx context.Context) error {
 	for !w.opts.NoExec {
-		began, changed := time.Now(), w.opts.Member.State().Changed()
+		began := time.Now()
+		changed := w.opts.Member.State().Changed()
 		var due <-chan time.Time
 		if next := w.refresh(w.needed(w.view())); !next.IsZero() {
 			due = time.After(time.Until(next))
@@ -92,7 +93,8 @@ func (w *Views) needed(v fsm.View) map[viewer]demand {
 	if len(isOriginal) == 0 {
 		return nil
 	}
-	needed, seen := map[viewer]demand{}, map[uint64]bool{}
+	needed := map[viewer]demand{}
+	seen := map[uint64]bool{}
 	// A run that returns to the queue must not lose its turn to the wait for a report.
 	for _, status := range []fsm.Status{fsm.Pending, fsm.Running} {
 		for e := range v.ByStatus(status) {
@@ -137,7 +139,8 @@ func (w *Views) refresh(needed map[viewer]demand) time.Time {
 		case p.demand == d && time.Now().Before(p.due):
 			next.add(p.due)
 		default:
-			p.demand, p.began = d, time.Now()
+			p.demand = d
+			p.began = time.Now()
 			p.cancel = w.background.start(func(ctx context.Context) { w.finish(ctx, p, w.prepare(ctx, who)) })
 		}
 	}
@@ -167,7 +170,9 @@ func (w *Views) finish(ctx context.Context, p *preparation, err error) {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	p.cancel, p.ready, p.due = nil, true, time.Now().Add(lookAgain(time.Since(p.began), true, false))
+	p.cancel = nil
+	p.ready = true
+	p.due = time.Now().Add(lookAgain(time.Since(p.began), true, false))
 	w.news.announce()
 	w.ended.send()
 }

@@ -39,7 +39,8 @@ func (w *watchdog) run(ctx context.Context, dir string, patience time.Duration, 
 	defer cancel(nil)
 	var progressed atomic.Bool
 	var result error
-	counted, done := false, make(chan struct{}) // w.mu guards counted and the closing of done
+	counted := false // w.mu guards counted and the closing of done
+	done := make(chan struct{})
 	go func() {
 		result = f(ctx, func() { progressed.Store(true) })
 		w.mu.Lock()

@@ -65,7 +65,8 @@ func (c *Copier) Run(ctx context.Context) error {
 
 // due returns the batches for which this machine should make a copy now.
 func (c *Copier) due(v fsm.View, now time.Time) (batches []*fsm.Batch) {
-	lacking, first := false, true
+	lacking := false
+	first := true
 	for n := range v.Nodes() {
 		if state := n.KitState(); state == fsm.KitAbsent || state == fsm.KitBroken {
 			lacking = lacking || (!n.Removed && !n.NoExec)
@@ -85,7 +86,8 @@ func (c *Copier) due(v fsm.View, now time.Time) (batches []*fsm.Batch) {
 			tried[b.ID] = c.tried[b.ID]
 			wanted := b.Spec.UsesMachineKit() && b.Spec.Environment == "" && (first || now.Sub(e.CreatedAt) > copyAgain)
 			if wanted && now.Sub(tried[b.ID]) > copyAgain {
-				batches, tried[b.ID] = append(batches, b), now
+				batches = append(batches, b)
+				tried[b.ID] = now
 			}
 		}
 	}

@@ -45,7 +45,8 @@ func (k *Inventory) Get(ctx context.Context) *kitinfo.Inventory {
 	if time.Now().Before(k.until) {
 		return k.last
 	}
-	found, good := k.Kit.Inventory(), inventoryFor
+	found := k.Kit.Inventory()
+	good := inventoryFor
 	if found == nil {
 		nodes := k.others()
 		if len(nodes) == 0 {
@@ -54,10 +55,12 @@ func (k *Inventory) Get(ctx context.Context) *kitinfo.Inventory {
 		}
 		found = k.elsewhere(ctx, nodes)
 		if found == nil {
-			found, good = k.last, unansweredFor
+			found = k.last
+			good = unansweredFor
 		}
 	}
-	k.last, k.until = found, time.Now().Add(good)
+	k.last = found
+	k.until = time.Now().Add(good)
 	return found
 }
 

@@ -55,7 +55,8 @@ func (k *Watcher) Run(ctx context.Context) error {
 	}
 	asked := false
 	for {
-		was, now := *k.last.Load(), kitState{code: k.Code(ctx), read: true, tried: true}
+		was := *k.last.Load()
+		now := kitState{code: k.Code(ctx), read: true, tried: true}
 		if !was.read && now.code != "" { // the first try may take minutes
 			k.last.Store(&kitState{code: now.code, read: true})
 			chans.Notify(k.Changed)
@@ -103,7 +104,8 @@ func (k *Watcher) Describe(n, old *fsm.Node) {
 	switch {
 	case !k.kit.Ready():
 	case s.tried:
-		n.Kit, n.KitProblem = s.problem.IsZero(), s.problem
+		n.Kit = s.problem.IsZero()
+		n.KitProblem = s.problem
 	case old != nil && old.Kit:
 		n.Kit = true
 	default:

@@ -17,7 +17,8 @@ type clock struct {
 // now gives the state's time as of the moment mono, which must come from time.Now.
 func (c *clock) now(v fsm.View, mono time.Time) time.Time {
 	if t := v.Time(); !t.Equal(c.latest) || c.seen.IsZero() {
-		c.latest, c.seen = t, mono
+		c.latest = t
+		c.seen = mono
 	}
 	return c.latest.Add(mono.Sub(c.seen))
 }

@@ -14,7 +14,8 @@ func (l *lab) addPets() (fsm.DatasetName, fsm.Spec) {
 	name := fsm.DatasetName{Owner: "ana", Name: "pets"}
 	l.must(&fsm.AddDataset{Name: name.Name, Node: gpu1, Path: "/data/pets", Tree: fsm.TreeInfo{ID: "pets", Kind: fsm.TreeDataset, Owner: "ana", Bytes: 1 << 30}})
 	s := gpuSpec()
-	s.Device.Node, s.Inputs = "gpu2", []fsm.Input{l.state.View().Dataset(name).Input("data/pets")}
+	s.Device.Node = "gpu2"
+	s.Inputs = []fsm.Input{l.state.View().Dataset(name).Input("data/pets")}
 	return name, s
 }
 

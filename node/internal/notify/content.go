@@ -119,7 +119,9 @@ const maxNamed = 10
 func (c *Content) summarize(w writer) {
 	if len(c.Events) == 1 && c.More == 0 {
 		e := c.Events[0]
-		c.Title, c.Text, c.URL = e.Title, e.Text, cmp.Or(e.URL, c.URL)
+		c.Title = e.Title
+		c.Text = e.Text
+		c.URL = cmp.Or(e.URL, c.URL)
 		return
 	}
 	c.Title = w.say("notify.title_several", "count", len(c.Events)+c.More, "cluster", c.Cluster)
@@ -156,7 +158,10 @@ func (w writer) event(h fsm.Happening) Event {
 		w.machine(&x)
 		return x
 	}
-	x.Experiment, x.Name, x.Project, x.User = e.ID, present.New(w.view).Name(e), e.Project, e.User
+	x.Experiment = e.ID
+	x.Name = present.New(w.view).Name(e)
+	x.Project = e.Project
+	x.User = e.User
 	x.Label = present.New(w.view).Label(e)
 	x.URL = w.page(fmt.Sprintf("/runs/%d", e.ID))
 	lines := []string{w.say("notify.facts", "project", e.Project, "user", e.User)}
@@ -228,11 +233,15 @@ func (w writer) conditions(list api.Conditions) (lines []string) {
 
 // storage describes a machine's storage problem.
 func (w writer) storage(x *Event, h fsm.Happening) {
-	title, fix := "storage.title_short", "storage.fix_short"
+	title := "storage.title_short"
+	fix := "storage.fix_short"
 	if h.Problem == fsm.StorageUnreplicated {
-		title, fix = "storage.title_unreplicated", "storage.fix_unreplicated"
+		title = "storage.title_unreplicated"
+		fix = "storage.fix_unreplicated"
 	}
-	x.Title, x.Reason, x.URL = w.say(title, "node", x.Machine), h.Detail.In(w.language), w.page("/storage")
+	x.Title = w.say(title, "node", x.Machine)
+	x.Reason = h.Detail.In(w.language)
+	x.URL = w.page("/storage")
 	x.Text = x.Reason
 	if !h.NamesRemedy() {
 		x.Text += "\n" + w.say(fix, "node", x.Machine)
@@ -253,18 +262,23 @@ func (w writer) machine(x *Event) {
 // end describes how an experiment ended. It uses the attempt's outcome, which remains valid even if
 // the experiment has a newer attempt.
 func (w writer) end(x *Event, e *fsm.Experiment, a *fsm.Attempt, h fsm.Happening) []string {
-	status, reason := e.Status, e.Message
+	status := e.Status
+	reason := e.Message
 	if a != nil && !a.Open() && a.Class != fsm.ClassCancelled && a.Class != fsm.ClassPaused {
 		p := a.Blamed()
-		x.Machine, x.ExitCode, x.Class = w.nodeName(p.Node), a.ExitCode, string(a.Class)
+		x.Machine = w.nodeName(p.Node)
+		x.ExitCode = a.ExitCode
+		x.Class = string(a.Class)
 		if e.Token != a.Token || (!e.Status.Ended() && e.Status != fsm.Held) {
-			status, reason = fsm.Failed, a.Message
+			status = fsm.Failed
+			reason = a.Message
 		}
 		if a.Class == fsm.ClassCompleted {
 			status = fsm.Completed
 		}
 	}
-	x.Status, x.Reason = string(status), reason.In(w.language)
+	x.Status = string(status)
+	x.Reason = reason.In(w.language)
 	x.Title = w.say(map[fsm.Status]string{
 		fsm.Completed: "notify.title_completed", fsm.Cancelled: "notify.title_cancelled", fsm.Held: "notify.title_held",
 	}[status], "experiment", e.ID, "name", w.name(x))
@@ -272,7 +286,8 @@ func (w writer) end(x *Event, e *fsm.Experiment, a *fsm.Attempt, h fsm.Happening
 		x.Title = w.say("notify.title_failed", "experiment", e.ID, "name", w.name(x))
 	}
 	if status == fsm.Completed && fsm.IsWarning(reason) {
-		x.Title, x.Warning = w.say("notify.title_warned", "experiment", e.ID, "name", w.name(x)), x.Reason
+		x.Title = w.say("notify.title_warned", "experiment", e.ID, "name", w.name(x))
+		x.Warning = x.Reason
 	}
 	x.Result = present.Result(e, present.New(w.view).Ranking(e), nil)
 	if status == fsm.Completed && x.Result != nil && x.Result.Diverged {
@@ -285,7 +300,9 @@ func (w writer) end(x *Event, e *fsm.Experiment, a *fsm.Attempt, h fsm.Happening
 			ended = h.At
 		}
 		ran := ended.Sub(a.StartedAt)
-		x.StartedAt, x.EndedAt, x.Seconds = &a.StartedAt, &ended, ran.Seconds()
+		x.StartedAt = &a.StartedAt
+		x.EndedAt = &ended
+		x.Seconds = ran.Seconds()
 		x.Machine = cmp.Or(x.Machine, w.nodeName(a.Node))
 		lines = append(lines, w.say("notify.ran", "duration", short(ran), "node", x.Machine))
 		if e.Pauses > 0 {
@@ -421,9 +438,11 @@ func (w writer) sweep(x *Event, e *fsm.Experiment, h fsm.Happening) []string {
 	x.Status = string(fsm.Running)
 	code := "notify.title_sweep_failing"
 	if ended {
-		x.Status, code = string(fsm.Completed), "notify.title_sweep_completed"
+		x.Status = string(fsm.Completed)
+		code = "notify.title_sweep_completed"
 		if s.Failed > 0 {
-			x.Status, code = string(fsm.Failed), "notify.title_sweep_failed"
+			x.Status = string(fsm.Failed)
+			code = "notify.title_sweep_failed"
 		}
 	}
 	x.Label = present.New(w.view).Script(e)

@@ -101,16 +101,19 @@ func (c *deliverer) mailOptions(ctx context.Context, u *url.URL) []mail.Option {
 		return conn, nil
 	}
 	options := []mail.Option{mail.WithDialContextFunc(dial), mail.WithTimeout(tryFor), mail.WithTLSConfig(secure)}
-	port, policy := 25, mail.TLSOpportunistic
+	port := 25
+	policy := mail.TLSOpportunistic
 	if name := u.User.Username(); name != "" {
 		password, _ := u.User.Password()
 		options = append(options, mail.WithSMTPAuth(mail.SMTPAuthAutoDiscover), mail.WithUsername(name), mail.WithPassword(password))
-		port, policy = 587, mail.TLSMandatory
+		port = 587
+		policy = mail.TLSMandatory
 	}
 	if u.Scheme == "smtps" {
 		// With a custom dialer, WithSSL does not encrypt, and it rules out PLAIN and LOGIN. With
 		// this policy, go-mail inspects the connection itself.
-		port, policy = 465, mail.TLSOpportunistic
+		port = 465
+		policy = mail.TLSOpportunistic
 	}
 	if named, err := strconv.Atoi(u.Port()); err == nil {
 		port = named

@@ -89,7 +89,8 @@ func serveMail(t *testing.T, c *deliverer, offers string) *mailbox {
 	}
 	box := &mailbox{}
 	s := smtp.NewServer(smtp.BackendFunc(func(conn *smtp.Conn) (smtp.Session, error) { return mailSession{box, conn}, nil }))
-	s.AllowInsecureAuth, s.ErrorLog = true, log.New(io.Discard, "", 0)
+	s.AllowInsecureAuth = true
+	s.ErrorLog = log.New(io.Discard, "", 0)
 	if offers != "plain" {
 		s.TLSConfig = secure
 	}

@@ -86,11 +86,14 @@ func (n *Notifier) deliver(ctx context.Context) error {
 	var sending errgroup.Group
 	sending.SetLimit(atOnce)
 	defer sending.Wait() //nolint:errcheck // what fails is tried again
-	busy, done := map[string]bool{}, make(chan string, atOnce)
+	busy := map[string]bool{}
+	done := make(chan string, atOnce)
 	known := map[string]*progress{} // by channel; an entry belongs to its send while the channel is busy
 	for {
 		changed := n.o.Cluster.State().Changed()
-		view, now, wait := n.o.Cluster.State().View(), time.Now(), lookAgain
+		view := n.o.Cluster.State().View()
+		now := time.Now()
+		wait := lookAgain
 		maps.DeleteFunc(known, func(channel string, p *progress) bool {
 			return !busy[channel] && view.Notification(p.number) == nil && now.After(p.notBefore)
 		})
@@ -103,7 +106,8 @@ func (n *Notifier) deliver(ctx context.Context) error {
 			if len(busy) == atOnce {
 				break // checked again when a send finishes
 			}
-			busy[x.Channel()], known[x.Channel()] = true, p
+			busy[x.Channel()] = true
+			known[x.Channel()] = p
 			sending.Go(func() error {
 				n.try(ctx, x, p)
 				done <- x.Channel()
@@ -173,10 +177,12 @@ func (n *Notifier) send(ctx context.Context, v fsm.View, x *fsm.Notification, sk
 	if len(x.Happened) == 0 {
 		return nil // a sweep's end replaced all its events
 	}
-	address, language := x.URL, message.English
+	address := x.URL
+	language := message.English
 	for s := range v.Subscriptions() {
 		if s.ID == x.Subscription {
-			address, language = s.URL, message.Language(s.Language)
+			address = s.URL
+			language = message.Language(s.Language)
 			break
 		}
 		if address != "" && s.User == x.User {

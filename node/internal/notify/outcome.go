@@ -79,7 +79,8 @@ type progress struct {
 // skips returns a function that reports whether a receiver needs no further try of a notification.
 func (p *progress) skips(x *fsm.Notification) func(receiver string) bool {
 	if p.number != x.Number {
-		p.number, p.settled = x.Number, nil
+		p.number = x.Number
+		p.settled = nil
 	}
 	return func(receiver string) bool {
 		return slices.ContainsFunc(p.settled, func(o outcome) bool { return o.receiver == receiver })

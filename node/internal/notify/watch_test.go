@@ -17,7 +17,8 @@ func TestWatch(t *testing.T) {
 	r.do("ana", &fsm.Submit{Spec: fsm.Spec{Project: "cats", Device: fsm.Device{Kind: fsm.DeviceGPU, Count: 1}}})
 	token := r.do("n1", &fsm.Assign{Experiment: 1, Node: "n1", GPUs: []string{"GPU-1"}}).Token
 	r.do("n1", &fsm.Start{Token: token, Node: "n1", BootID: "boot"})
-	w, began := watcher{idleSince: map[fsm.Token]time.Time{}}, r.now
+	w := watcher{idleSince: map[fsm.Token]time.Time{}}
+	began := r.now
 	for _, c := range []struct {
 		minute, silent, load int
 		want                 string

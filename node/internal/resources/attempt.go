@@ -69,13 +69,17 @@ func (a *attempt) measure(now time.Time) bool {
 // note records a sample.
 func (a *attempt) note(u cgroup.Usage, now time.Time) {
 	a.memory = u.Memory
-	a.usage.CPUTime, a.usage.ReadBytes, a.usage.WrittenBytes = fsm.Millis(u.CPU.Milliseconds()), uint64(u.Read), uint64(u.Written)
+	a.usage.CPUTime = fsm.Millis(u.CPU.Milliseconds())
+	a.usage.ReadBytes = uint64(u.Read)
+	a.usage.WrittenBytes = uint64(u.Written)
 	if window := now.Sub(a.cpuAt); a.cpuAt.IsZero() {
-		a.cpuAt, a.cpuThen = now, u.CPU
+		a.cpuAt = now
+		a.cpuThen = u.CPU
 	} else if window >= cpuWindow {
 		a.usage.MilliCPUs = int64(1000 * (u.CPU - a.cpuThen).Seconds() / window.Seconds())
 		a.usage.PeakMilliCPUs = max(a.usage.PeakMilliCPUs, a.usage.MilliCPUs)
-		a.cpuAt, a.cpuThen = now, u.CPU
+		a.cpuAt = now
+		a.cpuThen = u.CPU
 	}
 }
 
@@ -93,7 +97,8 @@ func (a *attempt) notePeaks() {
 	u := &a.usage
 	u.Memory = uint64(max(0, a.used()))
 	u.PeakMemory, u.PeakShm = max(u.PeakMemory, u.Memory), max(u.PeakShm, uint64(a.shm))
-	u.ShareMilliCPUs, u.ShareMemory = int64(1000*a.share.CPUs), a.share.Memory
+	u.ShareMilliCPUs = int64(1000 * a.share.CPUs)
+	u.ShareMemory = a.share.Memory
 }
 
 // preferredScore is the OOM score adjustment that puts a process before all ordinary ones.

@@ -36,7 +36,8 @@ func (s *shmState) needsScan(now time.Time) bool {
 
 // chargeShm attributes the used part of /dev/shm to the attempts, after a new scan if scan is set.
 func (g *Guard) chargeShm(running []*attempt, scan bool) {
-	began, unknown := time.Now(), g.shm.used
+	began := time.Now()
+	unknown := g.shm.used
 	for _, a := range running {
 		if scan {
 			a.fileBytes = a.files.measure(g.o.ShmDir, a.meter.Processes())
@@ -45,7 +46,8 @@ func (g *Guard) chargeShm(running []*attempt, scan bool) {
 		unknown -= a.fileBytes
 	}
 	if scan {
-		g.shm.scanned, g.shm.nextScan = g.shm.used, began.Add(costFactor*time.Since(began))
+		g.shm.scanned = g.shm.used
+		g.shm.nextScan = began.Add(costFactor * time.Since(began))
 	}
 	g.shm.unclaimed = g.shm.used
 	for _, a := range running {
@@ -123,7 +125,8 @@ func (g *Guard) blame(v fsm.View, kind shortage.Kind, headroom int64, attempts [
 	for i, a := range attempts {
 		d := demand{used: int64(a.usage.Memory), share: int64(a.share.Memory), leaving: a.stopped}
 		if kind == shortage.Shm { // divided like memory
-			d.used, d.share = a.shm, int64(float64(g.shm.size)*float64(a.share.Memory)/float64(g.o.Capacity.Memory))
+			d.used = a.shm
+			d.share = int64(float64(g.shm.size) * float64(a.share.Memory) / float64(g.o.Capacity.Memory))
 		}
 		if a.share.Memory == 0 {
 			d.share = math.MaxInt64
@@ -170,7 +173,8 @@ func (g *Guard) investigate(ctx context.Context) {
 		case a.ended.IsZero():
 			running = append(running, a)
 		case time.Since(a.ended) < recently:
-			memory, shm = memory+int64(a.usage.Memory), shm+a.shm
+			memory = memory + int64(a.usage.Memory)
+			shm = shm + a.shm
 		default:
 			continue
 		}

@@ -153,7 +153,8 @@ func (g *Guard) Final(token fsm.Token, x executor.Exit) *fsm.ResourceUsage {
 	tokens, claims := g.claims(g.o.View())
 	if i := slices.Index(tokens, token); i >= 0 && u.ShareMemory == 0 {
 		share := Shares(g.o.Capacity, claims)[i]
-		u.ShareMilliCPUs, u.ShareMemory = int64(1000*share.CPUs), share.Memory
+		u.ShareMilliCPUs = int64(1000 * share.CPUs)
+		u.ShareMemory = share.Memory
 	}
 	return &u
 }
@@ -186,7 +187,8 @@ func (g *Guard) pollLocked(now time.Time, force bool) (time.Duration, []stop) {
 		g.shm.cause = shortage.Shortage{}
 	}
 	if len(running) == 0 {
-		g.shm.unclaimed, g.due = g.shm.used, time.Time{}
+		g.shm.unclaimed = g.shm.used
+		g.due = time.Time{}
 		g.live.Store(&[]Usage{})
 		return maxPause, nil
 	}
@@ -237,7 +239,9 @@ func (g *Guard) track(now time.Time) (running []*attempt) {
 		case a.ended.IsZero() && slices.Contains(names, token.String()):
 			running = append(running, a)
 		case a.ended.IsZero():
-			a.ended, a.meter, a.files = now, nil, shmFiles{}
+			a.ended = now
+			a.meter = nil
+			a.files = shmFiles{}
 		case now.Sub(a.ended) > keepEnded, now.Sub(a.ended) > recently && !isOpen(g.o.View(), token):
 			delete(g.attempts, token)
 		}
@@ -266,6 +270,7 @@ func (g *Guard) divide(v fsm.View, running []*attempt) {
 				g.o.Logger.Debug("could not change the CPU weight of an attempt", "token", a.usage.Token.String(), "error", err)
 			}
 		}
-		a.share, a.limit = shares[i], int64(claims[i].Reserved.Memory)
+		a.share = shares[i]
+		a.limit = int64(claims[i].Reserved.Memory)
 	}
 }

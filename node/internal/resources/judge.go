@@ -36,7 +36,8 @@ func judge(headroom int64, demands []demand) (culprit int, stop bool) {
 	var worst int64
 	for i, d := range demands {
 		if over := d.used - d.share; over > worst && (!stop || !d.leaving) {
-			culprit, worst = i, over
+			culprit = i
+			worst = over
 		}
 	}
 	return culprit, stop && culprit >= 0

@@ -12,7 +12,8 @@ import (
 // Capacity returns what this machine offers to runs. runMemory is the node's setting, or 0 for the
 // default.
 func Capacity(runMemory uint64) fsm.Resources {
-	bounds, cpus := cgroup.Enclosing(), runtime.NumCPU()
+	bounds := cgroup.Enclosing()
+	cpus := runtime.NumCPU()
 	if bounds.CPUs > 0 {
 		cpus = min(cpus, int(math.Ceil(bounds.CPUs)))
 	}

@@ -56,7 +56,8 @@ func Shares(capacity fsm.Resources, claims []Claim) []Share {
 
 // divide divides one resource, of which reserved returns a claim's explicit amount.
 func divide(total, floor float64, claims []Claim, reserved func(fsm.Resources) float64) []float64 {
-	left, wanted := total, 0.0
+	left := total
+	wanted := 0.0
 	for _, c := range claims {
 		if r := reserved(c.Reserved); r > 0 {
 			left -= r

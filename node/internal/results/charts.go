@@ -198,7 +198,8 @@ func (c *Charts) closeOldest() {
 	var used time.Time
 	for t, o := range c.open {
 		if oldest.IsZero() || o.used.Before(used) {
-			oldest, used = t, o.used
+			oldest = t
+			used = o.used
 		}
 	}
 	delete(c.open, oldest)
@@ -352,7 +353,8 @@ func (c *Charts) serveMetrics(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	q := curves.MetricsRequest{Attempt: a, Keys: query["key"], Points: min(points, metrics.MaxBuckets), From: from, To: to, Smoothing: smoothing, System: query.Get("system") == "true"}
-	q.History, q.Peaks = query.Get("whole") == "true", query.Get("peaks") == "true"
+	q.History = query.Get("whole") == "true"
+	q.Peaks = query.Get("peaks") == "true"
 	q.Training, _ = strconv.Atoi(query.Get("training")) // an older node selects none
 	if query.Has("before") {                            // an older node joins attempts itself, and then reads their files instead
 		http.Error(w, "this node does not truncate series", http.StatusNotImplemented)

@@ -33,7 +33,8 @@ type continuation struct {
 func (k *continuation) forget() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.past, k.retry = nil, retry{}
+	k.past = nil
+	k.retry = retry{}
 }
 
 // past is the progress that the outputs of the earlier attempts show.
@@ -164,7 +165,8 @@ func (o *opened) compare(a *fsm.Attempt, planned int) resume.Progress {
 		return resume.Progress{}
 	}
 	h, _ := o.run.History() // it shows nothing after an error
-	bar, first := o.said.bars(), k.past.first.attempt
+	bar := o.said.bars()
+	first := k.past.first.attempt
 	bar.Took = first.EndedAt.Sub(first.StartedAt)
 	found, scale := history.Confirm(h.Scale, bar, time.Since(a.StartedAt))
 	// A higher total must be noticed before the first checkpoint proves the resume.
@@ -186,13 +188,17 @@ func verdict(found history.Continuation, s history.Scale, earlier int) (p resume
 	number := func(x float64) string { return strconv.FormatFloat(math.Round(x*100)/100, 'f', -1, 64) }
 	switch end := number(s.End()); {
 	case found == history.Continued && s.Epochs:
-		p.Verdict, p.Evidence = fsm.VerdictResumed, message.New("pause.passed_epoch", "attempt", earlier, "end", end)
+		p.Verdict = fsm.VerdictResumed
+		p.Evidence = message.New("pause.passed_epoch", "attempt", earlier, "end", end)
 	case found == history.Continued:
-		p.Verdict, p.Evidence = fsm.VerdictResumed, message.New("pause.passed_step", "attempt", earlier, "end", end)
+		p.Verdict = fsm.VerdictResumed
+		p.Evidence = message.New("pause.passed_step", "attempt", earlier, "end", end)
 	case found == history.StartedOver && s.Epochs:
-		p.Verdict, p.Evidence = fsm.VerdictStartedOver, message.New("pause.restarted_epochs", "attempt", earlier, "end", end, "start", number(s.Now.Start()))
+		p.Verdict = fsm.VerdictStartedOver
+		p.Evidence = message.New("pause.restarted_epochs", "attempt", earlier, "end", end, "start", number(s.Now.Start()))
 	case found == history.StartedOver:
-		p.Verdict, p.Evidence = fsm.VerdictStartedOver, message.New("pause.restarted_steps", "attempt", earlier, "end", end)
+		p.Verdict = fsm.VerdictStartedOver
+		p.Evidence = message.New("pause.restarted_steps", "attempt", earlier, "end", end)
 	}
 	return p
 }

@@ -103,7 +103,8 @@ func (m *machine) commit(c fsm.Command) fsm.Result {
 // train runs a program, which is killed after each of the numbers of lines, and returns its run.
 func (m *machine) train(p program, kills []int) *fsm.Experiment {
 	id := m.submit()
-	files, previous := map[string]simFile{}, fsm.Token{}
+	files := map[string]simFile{}
+	previous := fsm.Token{}
 	for i, left := range append(kills, 1<<30) {
 		m.now = m.now.Add(time.Minute)
 		token := m.commit(&fsm.Assign{Experiment: id, Node: fixture.NodeA}).Token
@@ -118,14 +119,16 @@ func (m *machine) train(p program, kills []int) *fsm.Experiment {
 			offered = files["best.pt"].modified
 		}
 		finished := run.run()
-		m.now, previous = run.now, token
+		m.now = run.now
+		previous = token
 		m.store(m.View().Attempt(token), files)
 		if p.Hooks && run.steps > 0 && !offered.IsZero() {
 			m.commit(&fsm.Observe{Token: token, Node: fixture.NodeA, Takeover: &fsm.Takeover{Loaded: !run.loadedAt.IsZero(), At: offered.UTC()}})
 		}
 		end := &fsm.Finish{Token: token, Node: fixture.NodeA, Class: fsm.ClassPreempted}
 		if finished {
-			end.Class, end.ExitCode = fsm.ClassCompleted, new(0)
+			end.Class = fsm.ClassCompleted
+			end.ExitCode = new(0)
 		}
 		if finished || left%2 == 0 { // otherwise its machine has died
 			end.Results = m.charts.Final(m.t.Context(), token, end.Class)
@@ -198,7 +201,8 @@ func (m *machine) report(e *fsm.Experiment, withValues bool) (r report) {
 		// A first attempt takes plain names before its first position for settings. One that starts
 		// over unobserved may read them.
 		for m.plainBefore != nil && len(s.Steps) > 0 && float64(s.Steps[0]) < *m.plainBefore {
-			s.Steps, s.Values = s.Steps[1:], s.Values[1:]
+			s.Steps = s.Steps[1:]
+			s.Values = s.Values[1:]
 		}
 		if s.Key == "test_acc" { // the step of a final test means nothing
 			s.Steps = nil
@@ -215,7 +219,8 @@ func (m *machine) report(e *fsm.Experiment, withValues bool) (r report) {
 	if row == nil {
 		m.t.Fatalf("no result in %+v; curves: %v", e.Results, r.Curves)
 	}
-	r.Result, r.Step = row.Values[goal], row.Step
+	r.Result = row.Values[goal]
+	r.Step = row.Step
 	picker := pick.Picker{View: m.View(), Charts: m.charts, Files: m.gate.ForUser("ana", false)}
 	name, attempt, why, err := picker.Best(m.t.Context(), e, &api.Ranking{Metric: goal, Goal: "max"})
 	if err != nil {
@@ -241,7 +246,8 @@ func TestInterruptionsChangeNothing(t *testing.T) {
 	for seed := range uint64(*programCount) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(66, seed))
-			p, m := newProgram(random), newMachine(t)
+			p := newProgram(random)
+			m := newMachine(t)
 			if p.Plain {
 				m.plainBefore = new(float64(p.Base))
 			}
@@ -283,9 +289,12 @@ func TestInterruptionsChangeNothing(t *testing.T) {
 
 func TestAnInterruptedEvaluationIsNamed(t *testing.T) {
 	for _, format := range []string{"printed", "csv", "jsonl", "events"} {
-		m, p := newMachine(t), peaksEarly(true)
-		p.Format, p.Files = format, "new"
-		p.SavesFirst, p.DiesEvaluating = true, 3
+		m := newMachine(t)
+		p := peaksEarly(true)
+		p.Format = format
+		p.Files = "new"
+		p.SavesFirst = true
+		p.DiesEvaluating = 3
 		e := m.train(p, []int{1000})
 		if caveats := m.View().Attempt(e.Token).Caveats; !strings.Contains(message.All(caveats).String(), "gap at step 3") {
 			t.Errorf("%s: the caveats are %v", format, caveats)
@@ -300,15 +309,21 @@ func TestAnInterruptedEvaluationIsNamed(t *testing.T) {
 // The next attempt has nothing left to train, so no later value shows the gap.
 func TestAnInterruptedLastEvaluationIsNamed(t *testing.T) {
 	for _, format := range []string{"printed", "csv", "jsonl", "events"} {
-		m, p := newMachine(t), peaksEarly(true)
-		p.Format, p.Files = format, "new"
-		p.SavesFirst, p.DiesEvaluating = true, 6
+		m := newMachine(t)
+		p := peaksEarly(true)
+		p.Format = format
+		p.Files = "new"
+		p.SavesFirst = true
+		p.DiesEvaluating = 6
 		e := m.train(p, []int{1000})
 		if caveats := m.View().Attempt(e.Token).Caveats; !strings.Contains(message.All(caveats).String(), "gap at step 6") {
 			t.Errorf("%s: the caveats are %v", format, caveats)
 		}
 		// No evaluation is due after 11 epochs.
-		p.Epochs, p.EvalEvery, p.DiesEvaluating, p.scores = 11, 4, 11, slices.Repeat(p.scores, 2)
+		p.Epochs = 11
+		p.EvalEvery = 4
+		p.DiesEvaluating = 11
+		p.scores = slices.Repeat(p.scores, 2)
 		if got := m.report(m.train(p, []int{1000}), false); got.Gap != "" {
 			t.Errorf("%s: %+v", format, got)
 		}
@@ -317,7 +332,8 @@ func TestAnInterruptedLastEvaluationIsNamed(t *testing.T) {
 
 func TestAProgramThatCountsFromAnEarlierEpochIsNamed(t *testing.T) {
 	for epochs, want := range map[int]bool{1: false, 3: true} {
-		m, p := newMachine(t), peaksEarly(true)
+		m := newMachine(t)
+		p := peaksEarly(true)
 		p.Rewinds = epochs
 		if got := m.report(m.train(p, []int{21}), false); got.Rewound != want {
 			t.Errorf("%d epochs earlier: %+v", epochs, got)
@@ -327,7 +343,8 @@ func TestAProgramThatCountsFromAnEarlierEpochIsNamed(t *testing.T) {
 
 func TestRowsLostInABufferAreNamed(t *testing.T) {
 	for format, counter := range map[string]string{"csv": "rows", "jsonl": "process", "events": "process"} {
-		m, p := newMachine(t), peaksEarly(true)
+		m := newMachine(t)
+		p := peaksEarly(true)
 		p.Format = format
 		p.Counter = counter
 		p.Files = "append"
@@ -341,8 +358,10 @@ func TestRowsLostInABufferAreNamed(t *testing.T) {
 
 // The best epoch may be the one whose values the next attempt prints before it names any epoch.
 func TestEpochsThatAreNamedAfterTheirValues(t *testing.T) {
-	m, p := newMachine(t), peaksEarly(true)
-	p.Counter, p.Batches = "rows", 3
+	m := newMachine(t)
+	p := peaksEarly(true)
+	p.Counter = "rows"
+	p.Batches = 3
 	for _, p.EpochLast = range []string{"alone", "loss"} {
 		want := m.report(m.train(p, nil), true)
 		for kill := 7; kill < 36; kill += 4 {
@@ -351,7 +370,9 @@ func TestEpochsThatAreNamedAfterTheirValues(t *testing.T) {
 			}
 		}
 	}
-	p.EpochLast, p.SavesFirst, p.DiesEvaluating = "alone", true, 3
+	p.EpochLast = "alone"
+	p.SavesFirst = true
+	p.DiesEvaluating = 3
 	if got := m.report(m.train(p, []int{1000}), false); got.Gap != "val_acc has a gap at step 2" {
 		t.Errorf("an interrupted evaluation: %+v", got)
 	}
@@ -359,8 +380,10 @@ func TestEpochsThatAreNamedAfterTheirValues(t *testing.T) {
 
 func TestAnInterruptedBarLeavesNoPoint(t *testing.T) {
 	for _, hooks := range []bool{false, true} {
-		m, p := newMachine(t), peaksEarly(hooks)
-		p.Bar, p.Batches = true, 3
+		m := newMachine(t)
+		p := peaksEarly(hooks)
+		p.Bar = true
+		p.Batches = 3
 		want := m.report(m.train(p, nil), true)
 		if diff := cmp.Diff(want, m.report(m.train(p, []int{15}), true), cmp.AllowUnexported(report{})); diff != "" {
 			t.Errorf("hooks %v:\n%s", hooks, diff)
@@ -370,7 +393,8 @@ func TestAnInterruptedBarLeavesNoPoint(t *testing.T) {
 
 func TestARewrittenSummaryHasOnlyItsLastRecord(t *testing.T) {
 	for _, hooks := range []bool{false, true} {
-		m, p := newMachine(t), peaksEarly(hooks)
+		m := newMachine(t)
+		p := peaksEarly(hooks)
 		p.Summary = "metrics.json"
 		for _, kills := range [][]int{nil, {10}, {10, 10}} {
 			got := m.report(m.train(p, kills), true)
@@ -391,7 +415,8 @@ func TestASummaryOfTheLastAttemptIsNotTheResult(t *testing.T) {
 		return fmt.Sprintf("{\n \"epoch\": %d,\n \"validation\": {\n  \"top1\": %.2f\n }\n},\n", epoch, score)
 	}
 	for kill, list := range map[int]string{17: entry(5, 0.7) + entry(6, 0.6), 21: entry(6, 0.6)} {
-		m, p := newMachine(t), peaksEarly(true)
+		m := newMachine(t)
+		p := peaksEarly(true)
 		p.Ends = list
 		e := m.train(p, []int{kill})
 		if summary := e.Results.Find("validation/top1"); summary == nil || summary.Pattern != fsm.Partial {
@@ -405,8 +430,10 @@ func TestASummaryOfTheLastAttemptIsNotTheResult(t *testing.T) {
 }
 
 func TestAGapDoesNotHideAPartialSeries(t *testing.T) {
-	m, p := newMachine(t), peaksEarly(true)
-	p.SavesFirst, p.DiesEvaluating = true, 4
+	m := newMachine(t)
+	p := peaksEarly(true)
+	p.SavesFirst = true
+	p.DiesEvaluating = 4
 	p.Ends = "Epoch 5 val_top1: 0.7 val_top5: 0.7\nEpoch 6 val_top1: 0.6 val_top5: 0.65"
 	e := m.train(p, []int{1000})
 	caveats := message.All(m.View().Attempt(e.Token).Caveats).String()
@@ -417,8 +444,10 @@ func TestAGapDoesNotHideAPartialSeries(t *testing.T) {
 
 // The epoch of a loaded model is the position of a program that only evaluates it.
 func TestARemarkPlacesOnlyAnEvaluation(t *testing.T) {
-	m, p := newMachine(t), peaksEarly(true)
-	p.Greets, p.Rechecks = "=> loaded model.pt (epoch 90)", "always"
+	m := newMachine(t)
+	p := peaksEarly(true)
+	p.Greets = "=> loaded model.pt (epoch 90)"
+	p.Rechecks = "always"
 	for epochs, want := range map[int]float64{0: 90, 6: 0} {
 		p.Epochs = epochs
 		e := m.train(p, nil)

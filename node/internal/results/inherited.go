@@ -53,7 +53,8 @@ func (f runFiles) Inputs(ctx context.Context) map[string]runs.Input {
 			l.files[name] = input
 		case input.Supplied() || !saves.MayHoldProgress(name):
 		case rank > top, rank == top && input.Modified.After(l.saved):
-			top, l.saved = rank, input.Modified
+			top = rank
+			l.saved = input.Modified
 		}
 	}
 	return l.files

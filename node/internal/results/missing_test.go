@@ -47,7 +47,8 @@ func (replicaMember) Leader() (string, bool) { return "", false }
 
 func TestMissingMetricsAreNamed(t *testing.T) {
 	for want, cause := range map[string]error{"val.csv of experiment 1 is lost": runs.ErrLost, "val.csv is unreachable": io.EOF} {
-		f, dir := fixture.NewReplica(t), t.TempDir()
+		f := fixture.NewReplica(t)
+		dir := t.TempDir()
 		a := f.Assign(fixture.NodeA)
 		f.Start(a)
 		gate := runaccess.New(partialRun{dir: metrics.Dir(dir), err: cause}, f.View, nil)

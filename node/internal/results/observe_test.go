@@ -24,7 +24,8 @@ func (c *openCounter) Open(context.Context, runs.Ref, string) (*runs.Reader, err
 }
 
 func TestMissingFactsAreNotRequestedFromTheCluster(t *testing.T) {
-	dir, archive := t.TempDir(), new(openCounter)
+	dir := t.TempDir()
+	archive := new(openCounter)
 	files := runFiles{runs: archive, dir: dir}
 	var x observation
 	x.read(t.Context(), files)

@@ -17,7 +17,8 @@ import (
 // The caller holds x.mu.
 func (c *Charts) commitReceived(ctx context.Context, v fsm.View, a *fsm.Attempt, x *observation) {
 	e := v.Experiment(a.Experiment)
-	s, resumes := v.Spec(e), a.Addition != nil && len(a.Addition.Args) > 0
+	s := v.Spec(e)
+	resumes := a.Addition != nil && len(a.Addition.Args) > 0
 	isKnown := e.Received != "" && !a.Previous.IsZero()
 	repeatsKnown := resumes && isKnown
 	if v.Version() < fsm.Version18 || s.NeedsKit() || s.Interactive || repeatsKnown {
@@ -28,7 +29,8 @@ func (c *Charts) commitReceived(ctx context.Context, v fsm.View, a *fsm.Attempt,
 		got.Parameters = withoutAdded(got.Parameters, a.Addition.Args, spec.DecodeReceived(v.Experiment(original.Experiment).Received))
 	}
 	if !reflect.DeepEqual(got, x.parameters) {
-		x.parameters, x.received = got, got.Encode(s)
+		x.parameters = got
+		x.received = got.Encode(s)
 	}
 	if x.received != "" && x.received != e.Received {
 		c.commitOnce(ctx, x, &fsm.Observe{Token: a.Token, Node: c.Self, Received: x.received})

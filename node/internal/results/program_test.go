@@ -187,7 +187,8 @@ func seconds(t time.Time) float64 { return float64(t.UnixMilli()) / 1e3 }
 
 // line lets time pass for one line of the program, and reports whether it is still alive.
 func (p *process) line(took time.Duration) bool {
-	p.now, p.left = p.now.Add(took), p.left-1
+	p.now = p.now.Add(took)
+	p.left = p.left - 1
 	return p.left >= 0
 }
 
@@ -224,9 +225,11 @@ func (p *process) record(name string, value float64, done, batch int) {
 	if isSilent && name == "train_loss" {
 		return
 	}
-	epoch, steps := done+p.Base, p.steps
+	epoch := done + p.Base
+	steps := p.steps
 	if p.CountsAfter && name == "train_loss" {
-		batch, steps = batch-1, steps-1
+		batch = batch - 1
+		steps = steps - 1
 	}
 	step := map[string]int{"epochs": epoch, "global": 50 * (done*p.Batches + batch), "process": 50 * steps, "epoch": 50 * batch}[p.Counter]
 	row := map[string]any{name: value}
@@ -428,12 +431,14 @@ func (p *process) run() bool {
 				p.say(p.drawn)
 				return false
 			}
-			p.steps, p.stepped = p.steps+1, p.now.Add(-instant)
+			p.steps = p.steps + 1
+			p.stepped = p.now.Add(-instant)
 			if p.Loss != "late" {
 				recordLoss(done, batch)
 			}
 		}
-		p.state.Done, p.state.Score = done+1, math.Round(1e4*(p.scores[done]+noise*float64(10*(done%3))))/1e4
+		p.state.Done = done + 1
+		p.state.Score = math.Round(1e4*(p.scores[done]+noise*float64(10*(done%3)))) / 1e4
 		evaluates := p.state.Done%p.EvalEvery == 0
 		if evaluates {
 			p.state.Logged = p.state.Score

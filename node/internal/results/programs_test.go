@@ -55,7 +55,8 @@ func (l *seedLoop) write(name, text string) {
 }
 
 func (l *seedLoop) log(seed, epoch int) {
-	name, format := l.fileOf(seed), "epoch %d loss=%.3f val_acc=%.1f\n"
+	name := l.fileOf(seed)
+	format := "epoch %d loss=%.3f val_acc=%.1f\n"
 	if strings.HasSuffix(name, ".csv") {
 		if format = "%d,%f,%f\n"; l.files[name].data == nil {
 			l.write(name, "epoch,train_loss,val_acc\n")
@@ -71,7 +72,9 @@ func (l *seedLoop) record(r *programs.Record) {
 	size := int64(len(l.files[r.Stdout].data))
 	span := programs.Span{From: size, Seen: size}
 	if !r.Running {
-		span.From, span.To, r.Ended = r.Output[r.Stdout].From, size, metrics.Seconds(l.m.now)
+		span.From = r.Output[r.Stdout].From
+		span.To = size
+		r.Ended = metrics.Seconds(l.m.now)
 	}
 	r.Output = map[string]programs.Span{r.Stdout: span}
 	line, _ := json.Marshal(programs.Line{Exit: r})
@@ -93,7 +96,9 @@ func (l *seedLoop) train(seed int, stop seedEpoch) bool {
 		l.m.now = l.m.now.Add(time.Minute)
 		l.log(seed, at.Epoch)
 	}
-	l.m.now, l.reached[seed], r.Running = l.m.now.Add(time.Second), at.Epoch, false
+	l.m.now = l.m.now.Add(time.Second)
+	l.reached[seed] = at.Epoch
+	r.Running = false
 	if at == stop && at.Epoch < 7 {
 		if r.Code, r.Signal = 143, 15; !l.PowerCut {
 			l.record(r)
@@ -101,7 +106,8 @@ func (l *seedLoop) train(seed int, stop seedEpoch) bool {
 		return false
 	}
 	if at == l.Crash {
-		r.Code, r.Signal = l.Code, max(0, l.Code-128)
+		r.Code = l.Code
+		r.Signal = max(0, l.Code-128)
 	}
 	l.record(r)
 	l.m.now = l.m.now.Add(10 * time.Second)
@@ -110,7 +116,8 @@ func (l *seedLoop) train(seed int, stop seedEpoch) bool {
 
 // attempt runs the script, and reports whether it has reached its end.
 func (l *seedLoop) attempt(stop seedEpoch) bool {
-	l.buffered, l.files[runs.Output] = "", simFile{modified: l.m.now}
+	l.buffered = ""
+	l.files[runs.Output] = simFile{modified: l.m.now}
 	for seed, epoch := range l.reached {
 		hasEnded := epoch == 7 || l.Crash == seedEpoch{seed, epoch}
 		isSkipped := epoch > 0 && (l.Skips == "begun" || (l.Skips == "ended" && hasEnded))
@@ -128,7 +135,8 @@ func (l *seedLoop) attempt(stop seedEpoch) bool {
 }
 
 func (l *seedLoop) run(m *machine) *fsm.Experiment {
-	l.m, l.files = m, map[string]simFile{}
+	l.m = m
+	l.files = map[string]simFile{}
 	id := m.commit(&fsm.Submit{Spec: fsm.Spec{Project: "p", Command: []string{"bash", "job.sh"}, Device: fsm.Device{Kind: fsm.DeviceCPU}}}).Experiments[0]
 	for stop := l.Stop; ; stop = (seedEpoch{}) {
 		m.now = m.now.Add(time.Minute)
@@ -137,7 +145,8 @@ func (l *seedLoop) run(m *machine) *fsm.Experiment {
 		m.commit(&fsm.Start{Token: token, Node: fixture.NodeA, BootID: "b"})
 		end := &fsm.Finish{Token: token, Node: fixture.NodeA, Class: fsm.ClassPreempted}
 		if l.attempt(stop) {
-			end.Class, end.ExitCode = fsm.ClassCompleted, new(0)
+			end.Class = fsm.ClassCompleted
+			end.ExitCode = new(0)
 		}
 		m.store(m.View().Attempt(token), l.files)
 		m.finishAndMeasure(end)
@@ -163,7 +172,8 @@ func randomSeedLoop(r *rand.Rand) *seedLoop {
 	if l.Code = []int{0, 0, 3, 137, 143}[r.IntN(5)]; l.Code > 0 {
 		l.Crash = seedEpoch{r.IntN(3), 1 + r.IntN(5)}
 	}
-	l.Stop, l.PowerCut = seedEpoch{r.IntN(3), r.IntN(8)}, r.IntN(2) == 0
+	l.Stop = seedEpoch{r.IntN(3), r.IntN(8)}
+	l.PowerCut = r.IntN(2) == 0
 	if l.Code > 0 && l.Stop.Seed == l.Crash.Seed {
 		l.Stop.Epoch = 7
 	}

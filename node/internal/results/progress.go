@@ -30,7 +30,8 @@ func (c *Charts) progressNow(ctx context.Context, v fsm.View, a *fsm.Attempt, o 
 
 // progressOf is like progressNow, and also reports whether the progress is the attempt's own.
 func (c *Charts) progressOf(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened) (p printed.Progress, own bool) {
-	total, past := o.observation.totalsOf(v, a), c.pastOf(ctx, v, a, o)
+	total := o.observation.totalsOf(v, a)
+	past := c.pastOf(ctx, v, a, o)
 	epochs := total.epochs
 	observed, known := o.observation.progress()
 	if known {
@@ -89,7 +90,9 @@ func (s *said) progress(ctx context.Context, run *metrics.Run, epochs int) (prin
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if output := run.Selected().Output; output.File != s.begins.File || output.From != s.begins.From {
-		s.begins, s.tracker, s.offset = output, s.initial, 0
+		s.begins = output
+		s.tracker = s.initial
+		s.offset = 0
 	}
 	_ = s.read(ctx, run.OpenOutput, epochs) // the next call tries again
 	return s.tracker.Now()
@@ -131,7 +134,9 @@ func (s *said) read(ctx context.Context, open func(context.Context) (*runs.Reade
 func (s *said) restart(tracker printed.Tracker) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.tracker, s.initial, s.offset = tracker, tracker, 0
+	s.tracker = tracker
+	s.initial = tracker
+	s.offset = 0
 }
 
 func (s *said) bars() history.Scale {
@@ -160,7 +165,8 @@ func loggedEpoch(series []metrics.Series, announced, configured int) (printed.Pr
 		p.Epoch++
 	}
 	if p.Epochs > 0 && done <= float64(p.Epochs) {
-		p.Epoch, p.Fraction = min(p.Epoch, p.Epochs), done/float64(p.Epochs)
+		p.Epoch = min(p.Epoch, p.Epochs)
+		p.Fraction = done / float64(p.Epochs)
 	} else {
 		p.Epochs = 0
 	}
@@ -188,7 +194,8 @@ func (c *Charts) Progress(ctx context.Context, ids []uint64) map[uint64]api.Prog
 	if len(ids) == 0 {
 		return nil
 	}
-	v, all := c.Member.State().View(), map[uint64]stall.Measured{}
+	v := c.Member.State().View()
+	all := map[uint64]stall.Measured{}
 	if !c.Peers.AskLeader(ctx, c.Member, "/progress", nil, &all) {
 		all = health.HeardProgress(v, c.Member.Health())
 	}

@@ -27,7 +27,9 @@ func (r training) file() string {
 	b := strings.Builder{}
 	b.WriteString("step,time,loss,val_acc\n")
 	for i := range r.epochs {
-		at, acc, epoch := "", "", r.learned+i+1
+		at := ""
+		acc := ""
+		epoch := r.learned + i + 1
 		if r.began > 0 {
 			at = fmt.Sprintf("%.3f", r.began+float64(10*(i+1)))
 		}
@@ -136,7 +138,9 @@ func checkCurve(t *testing.T, m *machine, a *fsm.Attempt, want string) {
 	// A window of the curve matches the full curve, wherever an attempt started.
 	whole := got.Series[0]
 	for _, keys := range [][]string{nil, {"loss"}} {
-		q.Keys, q.From, q.To = keys, float64(whole.Steps[len(whole.Steps)/3]), float64(whole.Steps[len(whole.Steps)*9/10])
+		q.Keys = keys
+		q.From = float64(whole.Steps[len(whole.Steps)/3])
+		q.To = float64(whole.Steps[len(whole.Steps)*9/10])
 		part, err := curves.Joined(t.Context(), m.charts, q)
 		if err != nil || len(part.Series) == 0 {
 			t.Fatal(part, err)

@@ -25,7 +25,8 @@ func keepNames(got, known *fsm.Results, all []api.MetricSeries, version int) (re
 	}
 	current := slices.Concat(got.Names(), curves.Keys(all))
 	for _, old := range known.Metrics {
-		name, former := old.Name, old.Former
+		name := old.Name
+		former := old.Former
 		if !slices.Contains(current, name) {
 			name = successor(old, known, all)
 			renames = append(renames, api.Rename{From: old.Name, To: name, Runs: 1})
@@ -49,7 +50,8 @@ func keepNames(got, known *fsm.Results, all []api.MetricSeries, version int) (re
 
 // successor returns the series that has the values of a metric whose name is gone, or "".
 func successor(old fsm.Metric, known *fsm.Results, all []api.MetricSeries) string {
-	means, taken := curves.Resolve(old.Name, all), known.Names()
+	means := curves.Resolve(old.Name, all)
+	taken := known.Names()
 	var equal []string
 	for _, s := range all {
 		sameLast := fsm.Real(s.Last) == old.Last

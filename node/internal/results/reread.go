@@ -34,7 +34,8 @@ func (c *Charts) FollowRules(ctx context.Context) error {
 	var readings map[fsm.Scope]fsm.Reading
 	var lastMove uint64
 	for due := true; ; {
-		changed, v := c.Member.State().Changed(), c.Member.State().View()
+		changed := c.Member.State().Changed()
+		v := c.Member.State().View()
 		current := v.Readings()
 		if moved := v.LastProjectMove(); moved != lastMove {
 			lastMove = moved
@@ -70,7 +71,8 @@ func (c *Charts) FollowRules(ctx context.Context) error {
 // also reads the copies of ended runs whose machine is away.
 func (c *Charts) rereadOutdated(ctx context.Context, v fsm.View, readings map[fsm.Scope]fsm.Reading) error {
 	leader, _ := c.Member.Leader()
-	batch, sent := &fsm.Measure{}, time.Now()
+	batch := &fsm.Measure{}
+	sent := time.Now()
 	for e := range v.Newest() {
 		reading := readings[v.ScopeOf(e)]
 		tag := reading.Rules
@@ -93,7 +95,9 @@ func (c *Charts) rereadOutdated(ctx context.Context, v fsm.View, readings map[fs
 			if err := c.tell(ctx, batch); err != nil {
 				return err
 			}
-			batch.Node, batch.Again, sent = a.Node, !a.Open(), time.Now()
+			batch.Node = a.Node
+			batch.Again = !a.Open()
+			sent = time.Now()
 		}
 		r, err := c.reread(ctx, v, e, a)
 		if ctx.Err() != nil {

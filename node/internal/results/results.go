@@ -39,13 +39,15 @@ func (c *Charts) Final(ctx context.Context, token fsm.Token, class fsm.Class) *f
 	defer cancel()
 	ended := func() *fsm.Attempt {
 		x := *a
-		x.Class, x.EndedAt = class, time.Now()
+		x.Class = class
+		x.EndedAt = time.Now()
 		return &x
 	}
 	if err := c.update(limited, v, ended(), o, true); err != nil {
 		c.Logger.DebugContext(ctx, "metrics", "token", token.String(), "error", err)
 	}
-	at, timely := c.progressNow(limited, v, a, o), limited.Err() == nil
+	at := c.progressNow(limited, v, a, o)
+	timely := limited.Err() == nil
 	// The results depend on the takeover, which a short attempt has not recorded yet.
 	c.observe(ctx, v, a, o, true)
 	v = c.Member.State().View()
@@ -80,7 +82,9 @@ func seriesOf(run *metrics.Run) ([]api.MetricSeries, error) {
 
 // results sums up the history of an attempt. It returns nil if there is nothing to report.
 func (c *Charts) results(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened, at printed.Progress) *fsm.Results {
-	e, set, rules := v.Experiment(a.Experiment), o.trainings(), rulesOf(v, a)
+	e := v.Experiment(a.Experiment)
+	set := o.trainings()
+	rules := rulesOf(v, a)
 	if lacksRecords(e, set) {
 		return new(*e.Results)
 	}

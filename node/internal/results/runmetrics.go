@@ -127,7 +127,8 @@ func (c *Charts) filesOf(a *fsm.Attempt) runFiles {
 		}
 	}
 	if a.Node == c.Self {
-		f.dir, f.local = filepath.Join(c.RunsDir, nameOf(a)), c.Local
+		f.dir = filepath.Join(c.RunsDir, nameOf(a))
+		f.local = c.Local
 	}
 	return f
 }
@@ -161,7 +162,8 @@ const roomForOthers = 1 << 30
 func (c *Charts) tidy(keep string) {
 	// The pattern is valid.
 	dirs, _ := filepath.Glob(filepath.Join(c.CacheDir, "copies", "columns", "*", "*"))
-	total, made := int64(0), map[string]int64{}
+	total := int64(0)
+	made := map[string]int64{}
 	for _, dir := range dirs {
 		total += sizeBelow(dir)
 		if info, err := os.Stat(dir); err == nil {

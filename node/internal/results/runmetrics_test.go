@@ -41,7 +41,8 @@ func TestColumnsOfOthersAreBounded(t *testing.T) {
 func TestRemovedFileIsNotReadFromACopy(t *testing.T) {
 	m := newMachine(t)
 	token := m.commit(&fsm.Assign{Experiment: m.submit(), Node: fixture.NodeA}).Token
-	a, copies := m.View().Attempt(token), runDirs{root: t.TempDir()}
+	a := m.View().Attempt(token)
+	copies := runDirs{root: t.TempDir()}
 	fixture.WriteFiles(t, m.dirs.of(runs.Of(a)), map[string]string{runs.Output: ""})
 	fixture.WriteFiles(t, copies.of(runs.Of(a)), map[string]string{"t.csv": "epoch,loss\n"})
 	m.charts.Files = copies

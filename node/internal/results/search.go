@@ -122,7 +122,8 @@ func (w *TrialWatcher) score(ctx context.Context, v fsm.View, a *fsm.Attempt) (*
 	if err != nil {
 		return nil, err
 	}
-	e, at := v.Experiment(a.Experiment), w.Charts.progressNow(ctx, v, a, o)
+	e := v.Experiment(a.Experiment)
+	at := w.Charts.progressNow(ctx, v, a, o)
 	b := v.Batch(e.Batch)
 	s, values := settled(v, b, all, at, a.Class == fsm.ClassCompleted)
 	report := &fsm.ScoreTrial{Token: a.Token, Node: w.Charts.Self, Metric: s.Metric, Goal: s.Goal, FirstCheck: s.FirstCheck}
@@ -165,7 +166,8 @@ func settled(v fsm.View, b *fsm.Batch, all []api.MetricSeries, at printed.Progre
 	s := *b.Spec.Search
 	farEnough := completed || (at.Epochs > 0 && at.Epoch >= 2 && at.Fraction >= firstCheckShare)
 	all = slices.DeleteFunc(slices.Clone(all), func(s api.MetricSeries) bool { return len(s.Key) > fsm.MaxMetricName })
-	counts, names := map[string]uint64{}, curves.Keys(all)
+	counts := map[string]uint64{}
+	names := curves.Keys(all)
 	for i := range all {
 		counts[all[i].Key] = all[i].Count - all[i].Gaps
 	}
@@ -176,7 +178,8 @@ func settled(v fsm.View, b *fsm.Batch, all []api.MetricSeries, at printed.Progre
 		final := !r.Guessed || (r.Skipped == "" && metricname.SplitOf(r.Metric, names).HeldOut())
 		hasWaited := at.Fraction >= validationShare && !r.Fallback
 		if r.Metric != "" && (completed || final || hasWaited) {
-			s.Metric, s.Goal = r.Metric, r.Goal
+			s.Metric = r.Metric
+			s.Goal = r.Goal
 		}
 	}
 	values := counts[curves.Resolve(s.Metric, all)]

@@ -10,7 +10,8 @@ import (
 )
 
 func TestSearchWaitsForAValidationMetric(t *testing.T) {
-	loss, nan := api.MetricSeries{Key: "loss", Count: 4}, api.Number(math.NaN())
+	loss := api.MetricSeries{Key: "loss", Count: 4}
+	nan := api.Number(math.NaN())
 	for name, c := range map[string]struct {
 		other    api.MetricSeries
 		fraction float64

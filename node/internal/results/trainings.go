@@ -53,7 +53,8 @@ func (c *Charts) read(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened
 
 // join finds the trainings of a run up to an attempt that has been read.
 func (c *Charts) join(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened) {
-	j, e := &o.joining, v.Experiment(a.Experiment)
+	j := &o.joining
+	e := v.Experiment(a.Experiment)
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, pastTimeout)
@@ -70,7 +71,8 @@ func (c *Charts) join(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened
 		if isDue && (known == nil || !slices.Equal(known.Rules, attempts[0].Rules)) {
 			var err error
 			known, err = c.readEarlier(ctx, v, old)
-			j.earlier[old.Token], j.err = known, cmp.Or(err, j.err)
+			j.earlier[old.Token] = known
+			j.err = cmp.Or(err, j.err)
 		}
 		if known == nil {
 			unread = j.err
@@ -137,7 +139,9 @@ func (c *Charts) addTrainings(ctx context.Context, v fsm.View, a *fsm.Attempt, s
 		}
 	}
 	all.Goal = v.ScoringOf(e).Metric
-	whole, summary, goals := all.Metrics, set.SummaryKeys(), goalsOf(v, e)
+	whole := all.Metrics
+	summary := set.SummaryKeys()
+	goals := goalsOf(v, e)
 	if len(goals) > 0 && slices.Contains(summary, metricname.Match(goals[0].Metric, all.Names())) {
 		keepMetrics(&all, summary) // the program has summed up its trainings itself
 	} else {

@@ -84,7 +84,9 @@ func runScripts(t *testing.T, m *machine, scripts ...string) *fsm.Experiment {
 		output, err := os.OpenFile(filepath.Join(dir, runs.Output), os.O_WRONLY|os.O_APPEND, 0)
 		fixture.Must(t, err)
 		cmd := exec.Command("bash", "job.sh")
-		cmd.Dir, cmd.Stdout, cmd.Stderr = dir, output, output
+		cmd.Dir = dir
+		cmd.Stdout = output
+		cmd.Stderr = output
 		cmd.Env = []string{
 			"PATH=" + bin + ":/usr/bin:/bin", "PYTHONPATH=" + hooks, "PYTHONUNBUFFERED=1", "PYTHONDONTWRITEBYTECODE=1",
 			"CVLAB_FACTS=" + filepath.Join(dir, runs.FactsFile), "CVLAB_SHELL_DIR=" + t.TempDir(),
@@ -104,7 +106,8 @@ func runScripts(t *testing.T, m *machine, scripts ...string) *fsm.Experiment {
 		m.now = time.Now()
 		end := &fsm.Finish{Token: token, Node: fixture.NodeA, Class: fsm.ClassPreempted}
 		if i == len(scripts)-1 {
-			end.Class, end.ExitCode = fsm.ClassCompleted, new(0)
+			end.Class = fsm.ClassCompleted
+			end.ExitCode = new(0)
 		}
 		m.finishAndMeasure(end)
 	}

@@ -20,8 +20,11 @@ func unplaced(hooks bool) program {
 }
 
 func TestTheFirstBatchesPrecedeTheFirstEpochThatIsNamed(t *testing.T) {
-	m, p := newMachine(t), unplaced(true)
-	p.Batches, p.EpochLast, p.Greets = 3, "alone", "Beginning training from epoch NEXT"
+	m := newMachine(t)
+	p := unplaced(true)
+	p.Batches = 3
+	p.EpochLast = "alone"
+	p.Greets = "Beginning training from epoch NEXT"
 	for _, kills := range [][]int{nil, {14}} {
 		e := m.train(p, kills)
 		if got := m.report(e, false).Curves["train_loss"]; !strings.HasPrefix(got, "[0 0 0 1 1 1 2 2 2 3 ") {
@@ -34,8 +37,10 @@ func TestTheFirstBatchesPrecedeTheFirstEpochThatIsNamed(t *testing.T) {
 }
 
 func TestTheBestStepHasTheLossOfItsOwnLine(t *testing.T) {
-	m, p := newMachine(t), unplaced(false)
-	p.Batches, p.Loss = 3, "early"
+	m := newMachine(t)
+	p := unplaced(false)
+	p.Batches = 3
+	p.Loss = "early"
 	p.Saving = "Epoch SAVED train_loss=0.7 val_acc=0.95"
 	if got := curves.Stored(m.train(p, nil), "val_acc", fsm.Max); got == nil || got.Values["train_loss"] != 0.7 {
 		t.Errorf("%+v", got)
@@ -44,12 +49,16 @@ func TestTheBestStepHasTheLossOfItsOwnLine(t *testing.T) {
 
 func TestOccasionalEpochsAreNoPositions(t *testing.T) {
 	saves, reduces := unplaced(false), unplaced(false)
-	saves.Saving, saves.SaveEvery, saves.Base = "Snapshot of epoch SAVED", 2, 0
+	saves.Saving = "Snapshot of epoch SAVED"
+	saves.SaveEvery = 2
+	saves.Base = 0
 	reduces.Reduces = []int{3, 5}
 	for _, p := range []program{saves, reduces} {
 		for _, p.Loss = range []string{"", "never"} {
-			m, silent := newMachine(t), p
-			silent.Saving, silent.Reduces = "", nil
+			m := newMachine(t)
+			silent := p
+			silent.Saving = ""
+			silent.Reduces = nil
 			want := m.report(m.train(silent, nil), true)
 			for _, kills := range [][]int{nil, {10}, {10, 10}, {18}} {
 				if diff := cmp.Diff(want, m.report(m.train(p, kills), true), cmp.AllowUnexported(report{})); diff != "" {
@@ -62,8 +71,10 @@ func TestOccasionalEpochsAreNoPositions(t *testing.T) {
 
 // Without positions, losses and hooks, only its time shows that a score is that of the load.
 func TestAScoreThatComesTooSoonIsNotNew(t *testing.T) {
-	m, p := newMachine(t), unplaced(false)
-	p.Loss, p.Announces = "never", "Loaded last.pt, val_acc 0.95"
+	m := newMachine(t)
+	p := unplaced(false)
+	p.Loss = "never"
+	p.Announces = "Loaded last.pt, val_acc 0.95"
 	want := m.report(m.train(p, nil), true)
 	for _, kill := range []int{10, 14, 18} {
 		if diff := cmp.Diff(want, m.report(m.train(p, []int{kill}), true), cmp.AllowUnexported(report{})); diff != "" {
@@ -74,7 +85,8 @@ func TestAScoreThatComesTooSoonIsNotNew(t *testing.T) {
 
 // After its peak, the score is closer to the first one than to that of the save.
 func TestAFallingScoreProvesNoStartOver(t *testing.T) {
-	m, p := newMachine(t), unplaced(false)
+	m := newMachine(t)
+	p := unplaced(false)
 	p.Loss = "never"
 	if got := m.report(m.train(p, []int{10}), true); got.Result != 0.9 || got.BestHas != 0.9 {
 		t.Errorf("resumed: %+v", got)
@@ -87,8 +99,11 @@ func TestAFallingScoreProvesNoStartOver(t *testing.T) {
 
 func TestTheScoreOfALoadReplacesAnInterruptedEvaluation(t *testing.T) {
 	for _, hooks := range []bool{false, true} {
-		m, p := newMachine(t), unplaced(hooks)
-		p.SavesFirst, p.DiesEvaluating, p.Announces = true, 3, "Loaded last.pt, val_acc SCORE"
+		m := newMachine(t)
+		p := unplaced(hooks)
+		p.SavesFirst = true
+		p.DiesEvaluating = 3
+		p.Announces = "Loaded last.pt, val_acc SCORE"
 		if got := m.report(m.train(p, []int{1000}), true).Curves["val_acc"]; !strings.HasSuffix(got, "[0.5 0.9 0.6 0.6 0.7 0.6]") {
 			t.Errorf("hooks %v: %s", hooks, got)
 		}
@@ -97,8 +112,10 @@ func TestTheScoreOfALoadReplacesAnInterruptedEvaluation(t *testing.T) {
 
 // The program may test averaged weights under the same name, and that may be its best score.
 func TestAFinalTestIsNoScoreOfTheLoad(t *testing.T) {
-	m, p := newMachine(t), unplaced(true)
-	p.Ends, p.DiesTesting = "val_acc: 0.95", true
+	m := newMachine(t)
+	p := unplaced(true)
+	p.Ends = "val_acc: 0.95"
+	p.DiesTesting = true
 	if e := m.train(p, []int{1000}); e.Attempts != 2 || e.Results.Find("val_acc").Max != 0.95 {
 		t.Errorf("%d attempts: %+v", e.Attempts, e.Results)
 	}
@@ -107,8 +124,12 @@ func TestAFinalTestIsNoScoreOfTheLoad(t *testing.T) {
 // A score that precedes its epoch's line has the number of the epoch before, whose file lacks it.
 func TestTimesOutrankTheNumberInAName(t *testing.T) {
 	for _, hooks := range []bool{false, true} {
-		m, p := newMachine(t), unplaced(hooks)
-		p.EpochLast, p.Numbered, p.NoBest, p.SaveEvery = "loss", true, true, 2
+		m := newMachine(t)
+		p := unplaced(hooks)
+		p.EpochLast = "loss"
+		p.Numbered = true
+		p.NoBest = true
+		p.SaveEvery = 2
 		p.scores = []float64{0.5, 0.6, 0.9, 0.6, 0.7, 0.6}
 		e := m.train(p, nil)
 		picker := pick.Picker{View: m.View(), Charts: m.charts, Files: m.gate.ForUser("ana", false)}

@@ -39,7 +39,8 @@ func (m *machine) wantResult(id uint64, want float64, doubt string) {
 	m.t.Helper()
 	fixture.Must(m.t, m.charts.rereadOutdated(m.t.Context(), m.View(), nil))
 	e := m.View().Experiment(id)
-	got, sentence := curves.Stored(e, "val_acc", fsm.Max).Values["val_acc"], present.New(m.View()).Restart(e).Sentence
+	got := curves.Stored(e, "val_acc", fsm.Max).Values["val_acc"]
+	sentence := present.New(m.View()).Restart(e).Sentence
 	for _, text := range []string{"may change", "no longer exist"} {
 		if got != want || strings.Contains(sentence, text) != (text == doubt) {
 			m.t.Fatalf("the result is %v, want %v and the doubt %q: %s", got, want, doubt, sentence)
@@ -89,7 +90,8 @@ func TestResultAndBestNameALostAttempt(t *testing.T) {
 }
 
 func TestAStartOverNeedsNoEarlierAttempt(t *testing.T) {
-	m, p := newMachine(t), peaksEarly(true)
+	m := newMachine(t)
+	p := peaksEarly(true)
 	m.dirs.failing[1] = io.ErrClosedPipe
 	p.NeverLoads = true
 	id := m.train(p, afterPeak).ID

@@ -57,7 +57,8 @@ type Checkpoints struct {
 // only content that this one has saved counts.
 func Find(facts *Facts, root string, restored []File) *Checkpoints {
 	c := &Checkpoints{root: root, saves: facts.saves, byDigest: map[string][]File{}}
-	c.sizes, c.digests = map[int64]bool{}, map[string]bool{}
+	c.sizes = map[int64]bool{}
+	c.digests = map[string]bool{}
 	for _, save := range facts.saves {
 		c.sizes[save.Size], c.digests[save.Digest] = true, true
 	}
@@ -118,7 +119,8 @@ func identify(f File) (string, error) {
 		return "", err
 	}
 	defer file.Close()
-	sum, size := sha256.New(), f.info.Size()
+	sum := sha256.New()
+	size := f.info.Size()
 	magic := make([]byte, 4)
 	if _, err := file.ReadAt(magic, 0); err != nil || string(magic) != "PK\x03\x04" {
 		_, err := io.Copy(sum, io.NewSectionReader(file, 0, size))
@@ -189,7 +191,8 @@ func (c *Checkpoints) withOptimizer() saved {
 			return cmp.Or(len(path.Base(a.Path))-len(path.Base(b.Path)), strings.Compare(a.Path, b.Path))
 		})
 		for _, f := range files {
-			dir, base := path.Dir(f.Path), path.Base(f.Path)
+			dir := path.Dir(f.Path)
+			base := path.Base(f.Path)
 			has := func(name string) bool { return regular(path.Join(path.Dir(f.Real), name)) != nil }
 			switch {
 			case unsuitable.MatchString(base), saves.IsBest(c.name(f)):
@@ -230,7 +233,8 @@ func (c *Checkpoints) Newest(glob string) string {
 		name := c.name(f)
 		x := candidate{f, matchUp(glob, f.Path), 1}
 		if glob == "" {
-			x.result, x.rank = strings.TrimSuffix(f.Path, name)+saves.WholeSave(name), saves.ResumeRank(name)
+			x.result = strings.TrimSuffix(f.Path, name) + saves.WholeSave(name)
+			x.rank = saves.ResumeRank(name)
 		}
 		if x.result != "" && x.rank > 0 {
 			all = append(all, x)

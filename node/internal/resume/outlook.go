@@ -24,7 +24,8 @@ func Foresee(facts *Facts, known *fsm.Outlook, list func() []runs.File) *fsm.Out
 	case known == nil && slices.ContainsFunc(list(), isOwnCheckpoint):
 		x := &fsm.Outlook{Why: message.New("resume.unobserved"), Try: fsm.UsualOnResume}
 		if t != nil {
-			x.Try, x.Observed = t.suggestion(), !t.several
+			x.Try = t.suggestion()
+			x.Observed = !t.several
 		}
 		if t == nil || len(t.options) == 0 {
 			x.Advice = message.New("resume.advice_example")
@@ -65,7 +66,8 @@ func (f *Facts) foresee(t *training, known *fsm.Outlook, list func() []runs.File
 // with saves by size, because only the job's user may open them. matched is set if any file has the
 // size of a save with optimizer state.
 func (f *Facts) expectedSave(files []runs.File) (best saved, matched bool) {
-	bySize, whole := map[int64]Fact{}, map[string]bool{}
+	bySize := map[int64]Fact{}
+	whole := map[string]bool{}
 	for _, save := range f.saves {
 		if save.Rank == 0 && !bySize[save.Size].Optimizer {
 			bySize[save.Size] = save
@@ -77,7 +79,9 @@ func (f *Facts) expectedSave(files []runs.File) (best saved, matched bool) {
 		}
 	}
 	for _, file := range files {
-		save, dir, base := bySize[file.Size], path.Dir(file.Path), path.Base(file.Path)
+		save := bySize[file.Size]
+		dir := path.Dir(file.Path)
+		base := path.Base(file.Path)
 		matched = matched || save.Optimizer
 		isPart := optimizerFile.MatchString(base)
 		isUnsuitable := unsuitable.MatchString(base) || saves.IsBest(file.Path) || (isPart && unsuitable.MatchString(path.Base(dir)))

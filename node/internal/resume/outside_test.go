@@ -35,7 +35,8 @@ func TestAtRisk(t *testing.T) {
 		{"params.npz:1:-", "params.npz", "", ""},
 		{"checkpoint-5/optimizer.pt:1:o", "", "", ""},
 	} {
-		dir, facts := t.TempDir()+"/out", &Facts{}
+		dir := t.TempDir() + "/out"
+		facts := &Facts{}
 		for file := range strings.FieldsSeq(c.files) {
 			parts := strings.Split(file, ":")
 			name := filepath.Join(dir, parts[0])

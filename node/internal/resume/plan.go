@@ -13,7 +13,8 @@ import (
 
 // Declared returns the addition for the arguments of the on_resume option.
 func Declared(words []string, facts *Facts, found *Checkpoints) *fsm.Addition {
-	x, named := &fsm.Addition{Via: fsm.ViaCommand}, false
+	x := &fsm.Addition{Via: fsm.ViaCommand}
+	named := false
 	placeholder := spec.CheckpointPlaceholder()
 	for _, word := range words {
 		x.Args = append(x.Args, placeholder.ReplaceAllStringFunc(word, func(text string) string {
@@ -59,7 +60,9 @@ func Automatic(facts *Facts, found *Checkpoints) *fsm.Addition {
 	if t == nil || len(found.byDigest) == 0 || t.framework.Name == kitFramework {
 		return nil
 	}
-	option, parameter, from := t.option(), frameworkOptions[t.framework.Name], found.withOptimizer()
+	option := t.option()
+	parameter := frameworkOptions[t.framework.Name]
+	from := found.withOptimizer()
 	if why, given := facts.doubt(t, from); !why.IsZero() {
 		try := t.suggestion()
 		note := message.New("resume.declined", "why", why, "args", cmdline.ShellWord(try))
@@ -87,7 +90,8 @@ func Automatic(facts *Facts, found *Checkpoints) *fsm.Addition {
 // doubt returns why cvlab does not make a training continue from a checkpoint, or zero if it does.
 // given is the resume option, if the reason is that the command already sets it.
 func (f *Facts) doubt(t *training, from saved) (why message.Message, given string) {
-	option, parameter := t.option(), frameworkOptions[t.framework.Name]
+	option := t.option()
+	parameter := frameworkOptions[t.framework.Name]
 	switch {
 	case f.savesOnlyWeights():
 		return message.New("resume.only_weights"), ""
@@ -153,14 +157,17 @@ func FallBack(rejected *fsm.Attempt, facts *Facts) *fsm.Addition {
 
 // option returns the program's best resume option. A doubt about any of its parsers counts.
 func (t *training) option() (best Fact) {
-	given, start := false, ""
+	given := false
+	start := ""
 	for _, o := range t.options {
 		if best.Name == "" || (o.Accepted && !best.Accepted) {
 			best = o
 		}
-		given, start = given || (o.Accepted && o.Given), cmp.Or(start, o.Start)
+		given = given || (o.Accepted && o.Given)
+		start = cmp.Or(start, o.Start)
 	}
-	best.Given, best.Start = given, start
+	best.Given = given
+	best.Start = start
 	return best
 }
 

@@ -46,7 +46,8 @@ func (f *Facts) Judge(a *fsm.Attempt, p Progress) Finding {
 	if f.hadCheckpoint() && f.loadedNothing(a, steps) {
 		return Finding{Verdict: fsm.VerdictStartedOver, Evidence: message.New("resume.loaded_nothing")}
 	}
-	restored, moved := f.countRestored(a, steps) == len(steps), f.movement(steps[0])
+	restored := f.countRestored(a, steps) == len(steps)
+	moved := f.movement(steps[0])
 	continues := p.Verdict != "" || steps[0].Done > 0 || moved.rose || f.applied(a)
 	switch {
 	case restored && steps[0].Done > 0:
@@ -193,7 +194,8 @@ type Exit struct {
 
 // JudgeExit returns why an attempt's tentative addition is rejected, or a warning about its result.
 func (f *Facts) JudgeExit(a *fsm.Attempt, x Exit) (rejected, warning message.Message) {
-	t, stepped := f.training(), len(f.of(kindStep, false)) > 0
+	t := f.training()
+	stepped := len(f.of(kindStep, false)) > 0
 	tentative := f.applied(a) || (a.Addition != nil && a.Addition.Tentative && !a.Addition.Automatic)
 	showsNoWork := !stepped || (!x.Saved && !x.Repeated && a.Verdict == "")
 	switch {

@@ -16,7 +16,8 @@ import (
 )
 
 func factsOf(lines ...string) *Facts {
-	text, f := strings.Join(lines, "\n")+"\n", &Facts{}
+	text := strings.Join(lines, "\n") + "\n"
+	f := &Facts{}
 	f.Read(strings.NewReader(text), int64(len(text)))
 	return f
 }
@@ -25,7 +26,8 @@ func factsOf(lines ...string) *Facts {
 func restored(t *testing.T, names string) (files []File) {
 	dir := t.TempDir()
 	for i, name := range strings.Fields(names) {
-		content, local := "state", filepath.Join(dir, name)
+		content := "state"
+		local := filepath.Join(dir, name)
 		if strings.Contains(name, "torn") {
 			content = "PK\x03\x04" + strings.Repeat("x", 100)
 		}
@@ -254,7 +256,8 @@ func FuzzFacts(f *testing.F) {
 	f.Add(`{"kind": "rank", "rank": 1, "program": "b"}` + "\n" + `{"kind": "saved", "counters": {"epoch": 1}}`)
 	f.Add(strings.Repeat("x", 2*maxLine) + "\n" + `{"kind": "output", "dir": "relative"}`)
 	f.Fuzz(func(t *testing.T, text string) {
-		facts, none := factsOf(text), &Checkpoints{}
+		facts := factsOf(text)
+		none := &Checkpoints{}
 		Automatic(facts, none)
 		carried := facts.Carry(none)
 		if again := factsOf(string(carried)).Carry(none); len(text) < maxLine/8 && !bytes.Equal(again, carried) {

@@ -91,7 +91,8 @@ func TestSearchReadsALargeOutputWhole(t *testing.T) {
 	period := Period{From: time.Unix(2, 0), To: time.Now().Add(time.Hour)}
 	check := func(s Search, want int) {
 		t.Helper()
-		s.Period, s.NodeDir = period, dir+"/node"
+		s.Period = period
+		s.NodeDir = dir + "/node"
 		got := 0
 		if s.Each(func(File) { got++ }, func() bool { return false }); got != want {
 			t.Errorf("%+v finds %d files, want %d", s, got, want)

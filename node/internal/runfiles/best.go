@@ -26,7 +26,9 @@ func (b *BestRuns) Important(v fsm.View, id uint64) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.byScope == nil || (b.index != v.Index() && time.Since(b.found) > 5*time.Second) {
-		b.index, b.found, b.byScope = v.Index(), time.Now(), map[fsm.Scope]uint64{}
+		b.index = v.Index()
+		b.found = time.Now()
+		b.byScope = map[fsm.Scope]uint64{}
 	}
 	for _, scope := range []fsm.Scope{{Project: e.Project}, v.ScopeOf(e)} {
 		if _, known := b.byScope[scope]; !known {

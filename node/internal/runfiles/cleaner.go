@@ -54,7 +54,8 @@ const (
 
 // Run blocks until ctx is done.
 func (d *Cleaner) Run(ctx context.Context) error {
-	d.again, d.lean = map[uint64]bool{}, map[fsm.Token]bool{}
+	d.again = map[uint64]bool{}
+	d.lean = map[fsm.Token]bool{}
 	for {
 		changed := d.Member.State().Changed()
 		if v := d.Member.State().View(); v.Version() >= fsm.Version6 {
@@ -87,7 +88,9 @@ func (d *Cleaner) look(ctx context.Context, v fsm.View) {
 		due = slices.AppendSeq(due, maps.Keys(d.again))
 		clear(d.again)
 	}
-	running, report, deleted := d.Running(), &fsm.ReportSizes{Node: d.Member.ID()}, first
+	running := d.Running()
+	report := &fsm.ReportSizes{Node: d.Member.ID()}
+	deleted := first
 	for _, id := range due {
 		for a := range v.Attempts(id) {
 			deleted = deleted || len(a.Deleted) > 0
@@ -105,7 +108,8 @@ func (d *Cleaner) look(ctx context.Context, v fsm.View) {
 	if began := time.Now(); began.After(d.next) {
 		least := uint64(notableGrowth)
 		if began.Sub(d.grown) > grownEvery {
-			d.grown, least = began, 0
+			d.grown = began
+			least = 0
 		}
 		for a := range v.Open(d.Member.ID()) {
 			if a.State == fsm.AttemptStarted {

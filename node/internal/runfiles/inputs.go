@@ -44,7 +44,8 @@ func (e earlierFiles) Bring(ctx context.Context, of *fsm.Attempt, from string, r
 	if err == nil || errors.Is(err, archive.ErrWrite) || errors.Is(err, runaccess.ErrDenied) || ctx.Err() != nil {
 		return err
 	}
-	found, room := false, int64(mostOfARun) // from may be a directory
+	found := false // from may be a directory
+	room := int64(mostOfARun)
 	for page, lerr := range runaccess.ListRanks(ctx, e.runs, of, 1000) {
 		if lerr != nil {
 			return lerr
@@ -61,7 +62,8 @@ func (e earlierFiles) Bring(ctx context.Context, of *fsm.Attempt, from string, r
 		for _, x := range page.Files {
 			rest, below := strings.CutPrefix(x.Path, from+"/")
 			if from == "." {
-				rest, below = x.Path, !strings.HasPrefix(x.Path, runs.Records)
+				rest = x.Path
+				below = !strings.HasPrefix(x.Path, runs.Records)
 			}
 			if !below {
 				continue

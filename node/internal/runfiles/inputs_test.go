@@ -41,7 +41,8 @@ func newWritten(t *testing.T) (*archive.Archive, runs.Ref) {
 // time marks them as not being results.
 func TestFilesOfEarlierRunsAreBrought(t *testing.T) {
 	written, run := newWritten(t)
-	files, a := earlierFiles{written}, &fsm.Attempt{Token: run.Token, Experiment: run.Experiment, Number: run.Attempt, Node: run.Node}
+	files := earlierFiles{written}
+	a := &fsm.Attempt{Token: run.Token, Experiment: run.Experiment, Number: run.Attempt, Node: run.Node}
 	dir := t.TempDir()
 	root, err := os.OpenRoot(dir)
 	fixture.Must(t, err)

@@ -65,7 +65,8 @@ func TestRetentionOfPauses(t *testing.T) {
 		"P rF lr":   "-NN",
 		"F rF rF r": "--NN",
 	} {
-		f, got := fixture.NewReplica(t), ""
+		f := fixture.NewReplica(t)
+		got := ""
 		for _, token := range playAttempts(f, story) {
 			run := runs.Of(f.View().Attempt(token))
 			next, superseded := runs.Superseded(f.View(), run)

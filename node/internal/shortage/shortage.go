@@ -83,7 +83,10 @@ func (l *Log) record(s Shortage, now time.Time) {
 	defer l.mu.Unlock()
 	for i := range l.spans {
 		if old := &l.spans[i]; old.Kind == s.Kind && old.Culprit == s.Culprit && now.Sub(old.last) < attributionWindow {
-			old.Bytes, old.Files, old.Share, old.last = max(old.Bytes, s.Bytes), max(old.Files, s.Files), s.Share, now
+			old.Bytes = max(old.Bytes, s.Bytes)
+			old.Files = max(old.Files, s.Files)
+			old.Share = s.Share
+			old.last = now
 			return
 		}
 	}

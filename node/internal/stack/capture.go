@@ -93,9 +93,11 @@ func (e *entry) unread() bool { return e.python && e.source == "" }
 // describe identifies the processes worth showing.
 func describe(processes []Process) []*entry {
 	var entries []*entry
-	byPID, workers := map[int]*entry{}, map[int]int{}
+	byPID := map[int]*entry{}
+	workers := map[int]int{}
 	for _, p := range processes {
-		program, args := filepath.Base(strings.TrimSuffix(p.Dir().Link("exe"), " (deleted)")), p.args()
+		program := filepath.Base(strings.TrimSuffix(p.Dir().Link("exe"), " (deleted)"))
+		args := p.args()
 		e := &entry{process: p, python: strings.HasPrefix(program, "python") || len(p.hookDescriptors(dumpFile)) > 0}
 		e.shown = api.StackProcess{PID: p.PID, Command: p.Name}
 		e.shown.State, e.shown.File = p.State()
@@ -108,10 +110,12 @@ func describe(processes []Process) []*entry {
 			e.problem = message.New("stall.not_python")
 		}
 		if parent := byPID[p.Parent]; e.python && parent != nil && parent.python && isWorker(p, parent.process) {
-			e.shown.Rank, e.shown.Worker = parent.shown.Rank, new(workers[p.Parent])
+			e.shown.Rank = parent.shown.Rank
+			e.shown.Worker = new(workers[p.Parent])
 			workers[p.Parent]++
 		}
-		entries, byPID[p.PID] = append(entries, e), e
+		entries = append(entries, e)
+		byPID[p.PID] = e
 	}
 	if !slices.ContainsFunc(entries, (*entry).unread) {
 		return entries
@@ -139,7 +143,8 @@ func spyOn(ctx context.Context, entries []*entry, s spy) {
 		}
 		g.Go(func() error {
 			if threads, err := s.threads(ctx, e.process); err == nil {
-				e.threads, e.source = threads, "py-spy"
+				e.threads = threads
+				e.source = "py-spy"
 			}
 			return nil
 		})
@@ -175,7 +180,8 @@ func (e *entry) askHandler(ctx context.Context, t Target) {
 	threads, err := e.process.faulthandler(ctx, t.Account)
 	switch {
 	case err == nil:
-		e.threads, e.source = threads, "faulthandler"
+		e.threads = threads
+		e.source = "faulthandler"
 	case errors.Is(err, os.ErrProcessDone) || e.process.Dir().Read("cmdline") == "":
 		e.problem = message.New("stall.exited")
 	case errors.Is(err, errNoHandler):
@@ -192,7 +198,8 @@ func (e *entry) askHandler(ctx context.Context, t Target) {
 func Merge(groups []api.StackGroup) []api.StackGroup {
 	groups = slices.Clone(groups)
 	slices.SortStableFunc(groups, func(a, b api.StackGroup) int {
-		p, q := a.Processes[0], b.Processes[0]
+		p := a.Processes[0]
+		q := b.Processes[0]
 		return cmp.Or(compareOptional(p.Rank, q.Rank), compareOptional(p.Worker, q.Worker))
 	})
 	merged := []api.StackGroup{}

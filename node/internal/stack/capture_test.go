@@ -40,7 +40,8 @@ func start(t *testing.T, script, extraPath string, flags ...string) program {
 		t.Fatal(err)
 	}
 	c := exec.CommandContext(t.Context(), needs.Python(t, "sys"), append(flags, "-B", "학습.py", "--key=secret")...)
-	c.Dir, c.Stderr = dir, t.Output()
+	c.Dir = dir
+	c.Stderr = t.Output()
 	c.Env = append(os.Environ(), "PYTHONPATH="+hooks+":"+extraPath, "RANK=3", "PYTHONUTF8=1")
 	in, err := c.StdinPipe()
 	if err != nil {
@@ -117,7 +118,8 @@ assert signal.getsignal(signal.SIGURG) == signal.SIG_DFL and sys.own_hook
 				if len(groups) != 2 || len(groups[1].Processes) != 2 || groups[0].Source != "faulthandler" || groups[1].Source != "faulthandler" {
 					t.Fatalf("want a parent and two identical workers, got %+v", groups)
 				}
-				parent, worker := groups[0].Processes[0], groups[1].Processes[1]
+				parent := groups[0].Processes[0]
+				worker := groups[1].Processes[1]
 				if *parent.Rank != 3 || parent.Worker != nil || !strings.HasSuffix(parent.Command, " 학습.py") || *worker.Rank != 3 || *worker.Worker != 1 {
 					t.Errorf("processes: %s; %s", parent.Label(), worker.Label())
 				}

@@ -35,7 +35,8 @@ func spyArgs(pid string) []string { return []string{"dump", "--json", "--nonbloc
 func nodeSpy(program string) spy {
 	return func(ctx context.Context, p Process, stdout io.Writer) error {
 		c := exec.CommandContext(ctx, program, spyArgs(strconv.Itoa(p.PID))...)
-		c.Stdout, c.WaitDelay = stdout, time.Second
+		c.Stdout = stdout
+		c.WaitDelay = time.Second
 		return c.Run()
 	}
 }

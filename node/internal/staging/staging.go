@@ -48,7 +48,8 @@ func (s *Area) Run(ctx context.Context) error {
 	var jobs sync.WaitGroup
 	defer jobs.Wait()
 	for seen := uint64(0); ; {
-		changed, v := s.State.Changed(), s.State.View()
+		changed := s.State.Changed()
+		v := s.State.View()
 		for e := range v.Modified(seen) {
 			if j := s.job(e.ID); j != nil && !s.needs(v, e, j) {
 				s.jobs.Delete(e.ID)

@@ -154,7 +154,8 @@ func TestAnEarlyAttemptTakesOverTheCopiesInProgress(t *testing.T) {
 		l.do(&fsm.Publish{Token: l.first.Token, Node: "a", Seq: 1, Path: "last.pt", Files: 1, Size: 1, Digest: strings.Repeat("0", 64)})
 	}, func(l *lab) {
 		l.assign()
-		into, progress := l.into(), false
+		into := l.into()
+		progress := false
 		ctx := archive.WithProgress(l.t.Context(), func(time.Duration) { progress = true })
 		got, err := l.area.Restore(ctx, runs.Of(l.first), into, func(path string) bool { return path != "out/model" })
 		err = errors.Join(err, l.area.Fetch(ctx, *l.area.State.View().Checkpoints(1)[0], l.into()))

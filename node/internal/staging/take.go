@@ -70,7 +70,9 @@ func prune(dir string, skip func(string) bool, got *archive.Restored) error {
 	for _, list := range []*[]string{&got.HeldBack, &got.Missing, &got.Skipped, &got.Deleted} {
 		*list = slices.DeleteFunc(*list, skip)
 	}
-	got.Files, got.Bytes, got.AsOf = 0, 0, time.Time{}
+	got.Files = 0
+	got.Bytes = 0
+	got.AsOf = time.Time{}
 	var skipped []string
 	dir = filepath.Clean(dir)
 	err := filepath.Walk(dir, func(path string, info fs.FileInfo, err error) error {
@@ -79,7 +81,8 @@ func prune(dir string, skip func(string) bool, got *archive.Restored) error {
 		case skip(path[len(dir)+1:]):
 			skipped = append(skipped, path)
 		case info.Mode().IsRegular():
-			got.Files, got.Bytes = got.Files+1, got.Bytes+info.Size()
+			got.Files = got.Files + 1
+			got.Bytes = got.Bytes + info.Size()
 			if info.ModTime().After(got.AsOf) {
 				got.AsOf = info.ModTime()
 			}

@@ -45,7 +45,9 @@ func (d *detector) observe(p policy, elapsed time.Duration, progressed bool) {
 	// either.
 	d.Quiet += min(max(elapsed, 0), p.floor/4)
 	if progressed {
-		d.Longest, d.Quiet, d.Samples = max(d.Longest, d.Quiet), 0, min(d.Samples+1, historySamples)
+		d.Longest = max(d.Longest, d.Quiet)
+		d.Quiet = 0
+		d.Samples = min(d.Samples+1, historySamples)
 	}
 }
 

@@ -71,7 +71,9 @@ type waiting struct {
 }
 
 func waitBetween(old, now loaderSample, process uint64) waiting {
-	x, a, b := waiting{process: process}, old[process], now[process]
+	x := waiting{process: process}
+	a := old[process]
+	b := now[process]
 	if a == nil || b == nil || !(b.Elapsed > a.Elapsed) {
 		return x
 	}
@@ -80,7 +82,8 @@ func waitBetween(old, now loaderSample, process uint64) waiting {
 		if seconds := b.Waited[workers] - a.Waited[workers]; seconds > 0 {
 			x.seconds += seconds
 			if seconds > longest {
-				longest, x.workers = seconds, workers
+				longest = seconds
+				x.workers = workers
 			}
 		}
 	}
@@ -95,7 +98,9 @@ func (w *loaderWindow) worst(threshold float64) (worst waiting, trainings int) {
 	if len(w.samples) <= windowSamples {
 		return worst, 0
 	}
-	first, middle, last := w.samples[0], w.samples[windowSamples/2], w.samples[windowSamples]
+	first := w.samples[0]
+	middle := w.samples[windowSamples/2]
+	last := w.samples[windowSamples]
 	for process, c := range last {
 		if c.Elapsed > 0 {
 			trainings++
@@ -117,13 +122,18 @@ func (w *loaderWindow) limit(x waiting) string {
 			if (x.workers == 0 && process != x.process) || (x.workers > 0 && c.Elapsed > 0) {
 				continue
 			}
-			fetching, computing, queued = fetching+c.Fetching, computing+c.Computing, queued+c.Queued
+			fetching = fetching + c.Fetching
+			computing = computing + c.Computing
+			queued = queued + c.Queued
 			if old := w.samples[i][process]; old != nil {
-				fetching, computing, queued = fetching-old.Fetching, computing-old.Computing, queued-old.Queued
+				fetching = fetching - old.Fetching
+				computing = computing - old.Computing
+				queued = queued - old.Queued
 			}
 		}
 	}
-	first, last := w.samples[0][x.process], w.samples[windowSamples][x.process]
+	first := w.samples[0][x.process]
+	last := w.samples[windowSamples][x.process]
 	switch {
 	case last.Restarting-first.Restarting > x.seconds/2:
 		return api.LoaderRestarts

@@ -36,7 +36,10 @@ func sampleAt(seconds float64, ranks ...rank) loaderSample {
 			s[id+uint64(worker)] = new(fetches)
 		}
 		c := s[id]
-		c.Elapsed, c.Restarting, c.Cores, c.Waited[r.workers] = seconds, r.restarting*seconds, float64(r.cores), r.wait*seconds
+		c.Elapsed = seconds
+		c.Restarting = r.restarting * seconds
+		c.Cores = float64(r.cores)
+		c.Waited[r.workers] = r.wait * seconds
 	}
 	return s
 }
@@ -144,7 +147,8 @@ func testWaitsAreMeasured(t *testing.T, python string) {
 		t.Fatal(err)
 	}
 	cmd := exec.CommandContext(t.Context(), python, "-B", "testdata/train.py")
-	cmd.Env, cmd.Stderr = append(os.Environ(), "PYTHONPATH="+hooks, "OMP_NUM_THREADS=1"), t.Output()
+	cmd.Env = append(os.Environ(), "PYTHONPATH="+hooks, "OMP_NUM_THREADS=1")
+	cmd.Stderr = t.Output()
 	in, err := cmd.StdinPipe()
 	if err != nil {
 		t.Fatal(err)

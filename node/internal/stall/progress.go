@@ -42,7 +42,8 @@ func Annotate(v fsm.View, ids []uint64, all map[uint64]Measured, statuses []Stat
 		p := m.Progress
 		if e := v.Experiment(id); e != nil && e.Status == fsm.Running {
 			if s := byToken[e.Token]; s.Since != 0 {
-				p, known = api.Progress{Epoch: p.Epoch, Epochs: p.Epochs, Fraction: p.Fraction, Stall: s.stall(now)}, true
+				p = api.Progress{Epoch: p.Epoch, Epochs: p.Epochs, Fraction: p.Fraction, Stall: s.stall(now)}
+				known = true
 			} else if own, ok := epochTime(m); ok && (1-p.Fraction)*m.Whole >= minSlowLeft {
 				p.Slow = slowdown(own, twinEpochs(v, e, all), s.WaitsForFiles)
 			}
@@ -62,7 +63,9 @@ func Annotate(v fsm.View, ids []uint64, all map[uint64]Measured, statuses []Stat
 
 // merge combines the statuses that two machines report of one attempt.
 func (s Status) merge(other Status) Status {
-	s.Since, s.Longest, s.WaitsForFiles = max(s.Since, other.Since), max(s.Longest, other.Longest), s.WaitsForFiles || other.WaitsForFiles
+	s.Since = max(s.Since, other.Since)
+	s.Longest = max(s.Longest, other.Longest)
+	s.WaitsForFiles = s.WaitsForFiles || other.WaitsForFiles
 	if other.Loader.Percent > s.Loader.Percent {
 		s.Loader = other.Loader
 	}

@@ -61,7 +61,8 @@ func (w *Watcher) capture(ctx context.Context, a *fsm.Attempt, path string) api.
 			}
 		}
 	}
-	out.Groups, out.Problems = stack.Merge(groups), out.Codes.SayAll("problems", problems)
+	out.Groups = stack.Merge(groups)
+	out.Problems = out.Codes.SayAll("problems", problems)
 	return out
 }
 
@@ -105,7 +106,8 @@ func (w *Watcher) keepEarlyStacks(ctx context.Context, a *fsm.Attempt, p policy,
 	case distributed && r.EarlyFor < historySamples && r.Detector.suspect(p):
 		stacks := w.capture(ctx, a, captureEarlyPath)
 		if ctx.Err() == nil {
-			stacks.Saved, r.EarlyFor = true, historySamples
+			stacks.Saved = true
+			r.EarlyFor = historySamples
 			err = w.machine.store(a.Token, earlyStacksFile, stacks)
 		}
 	}

@@ -20,7 +20,8 @@ type recordsIn struct {
 func (r recordsIn) LogPath(string) string { return filepath.Join(r.dir, "log") }
 
 func TestOnlyEarlyStacksAreRemovedAndOnlyAfterRecovery(t *testing.T) {
-	dir, a := t.TempDir(), &fsm.Attempt{GPUs: []string{"a", "b"}}
+	dir := t.TempDir()
+	a := &fsm.Attempt{GPUs: []string{"a", "b"}}
 	w := New(Options{Runner: recordsIn{dir: dir}, Logger: slog.New(slog.DiscardHandler)})
 	for _, name := range []string{earlyStacksFile, stacksFile} {
 		if err := w.machine.store(a.Token, name, "stacks"); err != nil {

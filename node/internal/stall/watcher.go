@@ -180,7 +180,8 @@ func (w *Watcher) watch(ctx context.Context, a *fsm.Attempt) {
 		if !ok {
 			return
 		}
-		p, before := policy{floor: w.o.Floor, restarts: e.Stalls}, r
+		p := policy{floor: w.o.Floor, restarts: e.Stalls}
+		before := r
 		s, err := w.sample(ctx, a, r.Seen)
 		now := time.Now()
 		switch {
@@ -190,7 +191,9 @@ func (w *Watcher) watch(ctx context.Context, a *fsm.Attempt) {
 			r.Detector.observe(p, now.Sub(last), s.progressed)
 			wait.observe(s.blocked)
 			if s.progressed {
-				r.Since, r.Captured, r.Reported = now, false, false
+				r.Since = now
+				r.Captured = false
+				r.Reported = false
 			}
 			if r.Detector.stalled(p) {
 				w.handleStall(ctx, a, e, &r)
@@ -304,7 +307,8 @@ func (r record) longestPause() time.Duration {
 func (w *Watcher) publish(token fsm.Token, r record, p policy, waitsForFiles bool) {
 	v := assessment{Status: Status{Token: token, WaitsForFiles: waitsForFiles}, overdue: r.Detector.overdue(p)}
 	if r.Detector.stalled(p) {
-		v.Since, v.Longest = r.Since.Unix(), int64(r.longestPause().Seconds())
+		v.Since = r.Since.Unix()
+		v.Longest = int64(r.longestPause().Seconds())
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()

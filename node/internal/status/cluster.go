@@ -55,7 +55,8 @@ func (c *Cluster) Reach(ctx context.Context) []api.ReachTo {
 
 // Status implements api.Cluster.
 func (c *Cluster) Status(context.Context) api.ClusterStatus {
-	v, stats := c.State().View(), c.Stats()
+	v := c.State().View()
+	stats := c.Stats()
 	_, _, epoch := v.Cluster()
 	s := api.ClusterStatus{
 		ID: c.ClusterID(), Name: c.Name(), Epoch: epoch, Term: stats.Term, Index: v.Index(),
@@ -80,7 +81,8 @@ func (c *Cluster) Status(context.Context) api.ClusterStatus {
 		}
 		report := said[m.ID]
 		if m.ID == c.ID() {
-			s.Answered.Name, report.Replica = n.Name, c.ReplicaCheck()
+			s.Answered.Name = n.Name
+			report.Replica = c.ReplicaCheck()
 		}
 		if !report.Replica.Alert.IsZero() {
 			replicas = append(replicas, report.Replica.Alert)

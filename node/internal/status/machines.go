@@ -63,7 +63,8 @@ func (m *Machines) Health() map[string]sched.Health {
 		if err != nil {
 			continue
 		}
-		x.Heard, x.Unreached = h.Heard, !m.Member.Follows(h.Node)
+		x.Heard = h.Heard
+		x.Unreached = !m.Member.Follows(h.Node)
 		heard[h.Node] = x
 	}
 	return heard
@@ -149,7 +150,9 @@ func (m *Machines) localDevices() []api.Device {
 	for _, h := range m.Member.Health() {
 		heard[h.Node] = h
 	}
-	v, missing, clocks := m.Member.State().View(), m.Member.Unavailable(), m.Member.WrongClocks()
+	v := m.Member.State().View()
+	missing := m.Member.Unavailable()
+	clocks := m.Member.WrongClocks()
 	devices := []api.Device{}
 	for n := range v.Nodes() {
 		h, ok := heard[n.ID]

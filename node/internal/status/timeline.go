@@ -37,7 +37,9 @@ func (c *planCache[T]) get(index uint64, plan func() T) T {
 	if age := time.Since(c.at); age >= planRest*c.took && (index != c.index || age >= planLife) {
 		began := time.Now()
 		c.value = plan()
-		c.index, c.at, c.took = index, time.Now(), time.Since(began)
+		c.index = index
+		c.at = time.Now()
+		c.took = time.Since(began)
 	}
 	return c.value
 }

@@ -83,13 +83,16 @@ func (s *Service) progress(ctx context.Context, by string) (st status, err error
 	h := &s.handover
 	h.mu.Lock()
 	if h.asked.IsZero() {
-		h.stuck, h.total, h.before = false, 0, s.copies.Sent()
+		h.stuck = false
+		h.total = 0
+		h.before = s.copies.Sent()
 		h.second = secondCopies{}
 		s.copies.SetLeaving(true)
 		h.start <- struct{}{}
 	}
 	if h.stuck && (h.refused || time.Since(h.asked) > retryAfter) { // the user may have made room since the refusal
-		h.stuck, h.retry = false, true
+		h.stuck = false
+		h.retry = true
 	}
 	h.asked = time.Now()
 	h.mu.Unlock()
@@ -99,7 +102,8 @@ func (s *Service) progress(ctx context.Context, by string) (st status, err error
 	if st.Only, err = s.onlyOn(ctx, s.self, staying, briefly); err != nil {
 		return st, err
 	}
-	left, arrived := describe(s.view(), s.self, st.Only).Bytes, int64(0)
+	left := describe(s.view(), s.self, st.Only).Bytes
+	arrived := int64(0)
 	if len(st.Only.Trees) > 0 {
 		for _, cache := range s.Trees.Caches(ctx, slices.Collect(maps.Keys(staying))) {
 			for _, in := range cache.Incoming {
@@ -115,7 +119,8 @@ func (s *Service) progress(ctx context.Context, by string) (st status, err error
 		left += describe(s.view(), s.self, h.second.lacking).Bytes
 	}
 	h.total = max(h.total, left)
-	st.State, st.Total = api.HandoverCopying, h.total
+	st.State = api.HandoverCopying
+	st.Total = h.total
 	st.Done = min(h.total, max(h.total-left, s.copies.Sent()-h.before)+arrived)
 	st.Single = h.second.lacking
 	current := h.second.open == st.Open && maps.Equal(h.second.staying, staying)
@@ -225,7 +230,8 @@ func (s *Service) takeRetry() (retry bool) {
 	h := &s.handover
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	retry, h.retry = h.retry, false
+	retry = h.retry
+	h.retry = false
 	return retry
 }
 
@@ -270,7 +276,8 @@ func (s *Service) handOverInputs(ctx context.Context, x exposure, to map[string]
 // failed. tried holds the pairs of tree and machine that were asked. It reports whether a copy is on
 // its way.
 func (s *Service) handOverTree(ctx context.Context, id string, staying map[string]bool, tried map[[2]string]bool) bool {
-	t, health := s.view().Tree(id), s.Health()
+	t := s.view().Tree(id)
+	health := s.Health()
 	var candidates []string
 	for node := range staying {
 		if h := t.Holder(node); h != nil && h.State == fsm.HolderWanted && h.Requested {

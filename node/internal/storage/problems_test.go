@@ -11,7 +11,8 @@ import (
 )
 
 func TestOnlyLastingProblemsAreReported(t *testing.T) {
-	state, now := fsm.New(), time.Unix(1_800_000_000, 0)
+	state := fsm.New()
+	now := time.Unix(1_800_000_000, 0)
 	apply := func(c fsm.Command) {
 		t.Helper()
 		data, err := fsm.Encode(fsm.Entry{By: "a", At: now, Command: c})
@@ -24,7 +25,8 @@ func TestOnlyLastingProblemsAreReported(t *testing.T) {
 	}
 	apply(&fsm.Found{Cluster: "c", Name: "lab", Version: fsm.Newest, Node: fsm.Node{ID: "a", Name: "a"}})
 	var w watcher
-	short, fine := message.Plain("1 GiB free"), message.Message{}
+	short := message.Plain("1 GiB free")
+	fine := message.Message{}
 	waiting := exposure{Runs: []archive.Exposed{{Experiment: 1, Files: 1}}}
 	noRoom := exposure{Runs: []archive.Exposed{{Experiment: 2, Files: 1, NoRoom: true}}}
 	for i, step := range []struct {

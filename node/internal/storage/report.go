@@ -28,9 +28,11 @@ const (
 
 // Report implements server.Storage.
 func (s *Service) Report(ctx context.Context, v fsm.View, node string) api.Storage {
-	nodes, within := slices.Collect(v.Nodes()), briefly
+	nodes := slices.Collect(v.Nodes())
+	within := briefly
 	if node != "" {
-		nodes, within = []*fsm.Node{v.Node(node)}, thoroughly
+		nodes = []*fsm.Node{v.Node(node)}
+		within = thoroughly
 	}
 	var report api.Storage
 	var owners sync.WaitGroup
@@ -114,7 +116,8 @@ func (s *Service) absent(ctx context.Context, node string, online map[string]boo
 	answers := s.askAll(ctx, slices.Collect(maps.Keys(safe)), question{About: node, Safe: safe, Within: within})
 	for _, a := range answers {
 		x.Runs, x.Running = append(x.Runs, a.Only.Runs...), append(x.Running, a.Only.Running...)
-		x.Trees, x.Unchecked = a.Only.Trees, max(x.Unchecked, a.Only.Unchecked)
+		x.Trees = a.Only.Trees
+		x.Unchecked = max(x.Unchecked, a.Only.Unchecked)
 	}
 	for origin, attempts := range ranOn {
 		about := answers
@@ -167,7 +170,8 @@ func describe(v fsm.View, node string, x exposure) api.AtRisk {
 	}
 	presenter := present.New(v)
 	for _, run := range slices.SortedStableFunc(slices.Values(x.Runs), func(a, b archive.Exposed) int { return cmp.Compare(b.Bytes, a.Bytes) }) {
-		out.Bytes, out.NoRoom = out.Bytes+run.Bytes, out.NoRoom || run.NoRoom
+		out.Bytes = out.Bytes + run.Bytes
+		out.NoRoom = out.NoRoom || run.NoRoom
 		if len(out.Largest) == maxLargest {
 			continue
 		}

@@ -19,7 +19,8 @@ func TestAdviceNamesTheCause(t *testing.T) {
 		{"inodes", api.DiskUse{RunFiles: 50, Free: 50, NoInodes: true}},
 		{"unwritable", api.DiskUse{RunFiles: 50, Free: 50, State: "full"}},
 	} {
-		c.disk.Total, c.disk.Floor = 100, 2
+		c.disk.Total = 100
+		c.disk.Floor = 2
 		if got := advise(&c.disk); got.Code() != "storage.cause_"+c.want {
 			t.Errorf("%+v: %s, want the advice for %s", c.disk, got, c.want)
 		}

@@ -161,7 +161,8 @@ func (x exposure) settled(v fsm.View, node string) exposure {
 			list = append(list, run)
 		}
 	}
-	x.Runs, x.Running = list, slices.Compact(slices.Sorted(slices.Values(x.Running)))
+	x.Runs = list
+	x.Running = slices.Compact(slices.Sorted(slices.Values(x.Running)))
 	return x
 }
 

@@ -35,7 +35,8 @@ const slowWalk = time.Second
 func (s *Service) measureDownloads(ctx context.Context) error {
 	d := &s.downloads
 	for chans.Wait(ctx, d.wanted) == nil {
-		began, sizes := time.Now(), map[string]uint64{}
+		began := time.Now()
+		sizes := map[string]uint64{}
 		for _, dir := range s.SharedDirs() {
 			sizes[dir] = sizeOf(ctx, dir)
 		}
@@ -67,7 +68,8 @@ func sizeOf(ctx context.Context, dir string) uint64 {
 func (s *Service) listDownloads(within time.Duration) (list []api.DiskOwner) {
 	d := &s.downloads
 	d.mu.Lock()
-	measured, due := d.measured, d.due
+	measured := d.measured
+	due := d.due
 	d.mu.Unlock()
 	if within > 0 && time.Now().After(due) {
 		chans.Notify(d.wanted)

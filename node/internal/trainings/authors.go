@@ -51,7 +51,8 @@ func (r *Reader) matchInOrder(passes []*execution, authors [][]*exit) {
 
 // longestProgram returns the name of the major program with the longest invocation, or "".
 func (l *processList) longestProgram() string {
-	major, longest := l.majorPrograms(), new(exit)
+	major := l.majorPrograms()
+	longest := new(exit)
 	for _, e := range l.exits {
 		if major[e.Name] && !l.hasHooks(e) && e.duration() > longest.duration() {
 			longest = e

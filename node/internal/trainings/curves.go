@@ -31,7 +31,8 @@ func (t *Training) Metrics(_ context.Context, q curves.MetricsRequest) (got curv
 	if err != nil {
 		return got, err
 	}
-	all, finals := q, map[string]float64{}
+	all := q
+	finals := map[string]float64{}
 	all.Keys, all.Rows = nil, nil
 	for _, test := range t.Tests {
 		if test.Run == nil {
@@ -138,7 +139,9 @@ func (s *Set) Metrics(ctx context.Context, q curves.MetricsRequest) (all curves.
 			return all, err
 		}
 		for _, series := range got.Series {
-			series.Key, series.Training, series.Former = prefix+series.Key, i+1, nil
+			series.Key = prefix + series.Key
+			series.Training = i + 1
+			series.Former = nil
 			all.Series = append(all.Series, series)
 		}
 	}

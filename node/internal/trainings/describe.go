@@ -154,17 +154,20 @@ func (s *Set) tellApart(all []fsm.Training, program string, of *fsm.Spec, named 
 			lists[k] = append(lists[k], spec.Parameter{Key: p.Key, Value: p.Value})
 		}
 	}
-	table, roles := tableOf(lists), map[string]string{}
+	table := tableOf(lists)
+	roles := map[string]string{}
 	for _, k := range table.Keys() {
 		roles[k.Key] = k.Role
 	}
-	commands, numbers := map[string][]string{}, make([]int, len(members))
+	commands := map[string][]string{}
+	numbers := make([]int, len(members))
 	for k, i := range members {
 		params := filter(table.Settings(k), func(p fsm.Param) bool { return roles[p.Key] != labelRole })
 		isTruncated := len(params) > maxParams
 		all[i].Params = params[:min(len(params), maxParams)]
 		// Trainings with the same parameters are repetitions only if nothing else differs either.
-		x, key := s.List[i].described(), textOf(all[i].Params)
+		x := s.List[i].described()
+		key := textOf(all[i].Params)
 		command := fmt.Sprint(x.identity(), x.Digest, x.authors, max(1, x.pass))
 		if !slices.Contains(commands[key], command) {
 			commands[key] = append(commands[key], command)

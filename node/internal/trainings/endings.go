@@ -22,9 +22,11 @@ func (r *Reader) applyExits(ctx context.Context, l *layout, all []*execution) (l
 	var lastStep float64
 	for _, x := range filter(all, func(x *execution) bool { return x.hasValues }) {
 		if x.activity() == silent {
-			unobserved, lastStep = append(unobserved, x), max(lastStep, x.lastStep())
+			unobserved = append(unobserved, x)
+			lastStep = max(lastStep, x.lastStep())
 		} else if e := r.crashedNeighbor(ctx, l, x, a.major); e != nil {
-			x.suspect, a.claimed[e] = r.executionOf(e), true
+			x.suspect = r.executionOf(e)
+			a.claimed[e] = true
 		}
 	}
 	// The failure of a program is that of its last pass.
@@ -44,8 +46,10 @@ func (r *Reader) applyExits(ctx context.Context, l *layout, all []*execution) (l
 
 // claim records the authors for which an execution accounts: the latest, and those they resume.
 func (a *attribution) claim(x *execution, authors []*exit) {
-	latest, mixes := latestOf(authors), x.mixes(authors)
-	x.authors, x.isMerged = x.reader.processes.commandsOf(authors), x.isMerged || mixes
+	latest := latestOf(authors)
+	mixes := x.mixes(authors)
+	x.authors = x.reader.processes.commandsOf(authors)
+	x.isMerged = x.isMerged || mixes
 	x.hasDirectAuthor = slices.ContainsFunc(authors, func(e *exit) bool {
 		span := e.Output[runs.Output]
 		if isMonitor := e.wasDismissed() && e.duration() < 1; isMonitor && span.Seen == span.From {
@@ -96,7 +100,8 @@ func (r *Reader) conclude(x *execution, authors []*exit, isShort bool) {
 		if len(stopped) > 0 && !hasFinishedBefore {
 			return
 		}
-		x.state, x.isStopped = fsm.TrainingFinished, false
+		x.state = fsm.TrainingFinished
+		x.isStopped = false
 		if len(stopped) > 0 {
 			x.suspect = r.executionOf(stopped[0])
 			x.suspect.state = fsm.TrainingCutOff
@@ -110,7 +115,8 @@ func (r *Reader) conclude(x *execution, authors []*exit, isShort bool) {
 	switch failed = append(crashed, failed...); {
 	case len(failed) > 0 && len(finished) == 0 && hasKnownPlace && isCertain:
 		end := r.executionOf(failed[0])
-		x.state, x.Code = end.state, end.Code
+		x.state = end.state
+		x.Code = end.Code
 	case len(failed) > 0:
 		x.suspect = r.executionOf(failed[0])
 	case len(finished) == len(authors):

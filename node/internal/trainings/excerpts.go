@@ -17,7 +17,8 @@ import (
 // copy that tee makes does so if other trainings may share that output, but not the file.
 func (r *Reader) findOwnLogs() map[string]bool {
 	major := r.processes.majorPrograms()
-	writers, invocations := map[string][]*exit{}, map[string]int{}
+	writers := map[string][]*exit{}
+	invocations := map[string]int{}
 	for _, e := range r.processes.exits {
 		invocations[e.Name]++
 		for file, span := range e.Output {
@@ -108,7 +109,8 @@ func (l *processList) lastCopied() (last *exit, copied string) {
 		files := filter(slices.Sorted(maps.Keys(e.Output)), isOwnFile)
 		switch span := e.Output[runs.Output]; {
 		case e.Stdout == runs.Output && len(files) > 0:
-			last, copied = e, files[0]
+			last = e
+			copied = files[0]
 		case last != nil && e.Began >= last.Ended && span.To > span.From:
 			last = nil
 		}
@@ -147,7 +149,10 @@ func (r *Reader) replaceCopy(ctx context.Context, logged []*execution, x *execut
 			return span.To > span.From && e.Stdout != o.log() && !r.processes.isParallel(e)
 		})
 		if isCopied && x.hasPositions() && bytes.Equal(r.firstReport(ctx, x), r.firstReport(ctx, o)) {
-			x.Command, x.Values, x.pass, x.label = o.Command, o.Values, o.pass, o.label
+			x.Command = o.Command
+			x.Values = o.Values
+			x.pass = o.pass
+			x.label = o.label
 			logged[i] = x
 			return true
 		}

@@ -60,7 +60,8 @@ func (r *Reader) contentOf(run *metrics.Run) (c content) {
 		if s.File == metrics.SystemFile || (!isResult && formats.Worth(s.Key) > formats.Worthless) {
 			continue
 		}
-		split, isLoss := metricname.SplitOf(s.Key, nil), metrics.IsTrainingLoss(s.Key)
+		split := metricname.SplitOf(s.Key, nil)
+		isLoss := metrics.IsTrainingLoss(s.Key)
 		advances := s.All.To > s.All.From && (!s.Stepped || isLoss || hasPositions)
 		c.hasValues = true
 		c.evaluates = c.evaluates || (isResult && !isLoss && split != metricname.SplitTrain)
@@ -87,7 +88,8 @@ func (r *Reader) findExecutions(ctx context.Context) (list []*execution, invocat
 	for _, p := range l.leaders {
 		x := r.newExecution(p)
 		if !p.Inline || p.activity() > silent {
-			x.selection, x.isParallel = l.selectionOf(p, r.whole.Selected().Found), l.isParallel(p)
+			x.selection = l.selectionOf(p, r.whole.Selected().Found)
+			x.isParallel = l.isParallel(p)
 			streams, logs, mixed := l.outputsOf(p, x.selection.Files)
 			isOnlyActive := len(active) == 1 && active[0] == p
 			isSole := isOnlyActive && (p.Scores || p.Stepped || !r.status.Script)
@@ -102,7 +104,9 @@ func (r *Reader) findExecutions(ctx context.Context) (list []*execution, invocat
 			x.isMixed = mixed && !x.hasValues
 		}
 		if p.Pooled && !x.isMeasured {
-			x.run, x.content, x.isMixed = nil, content{}, true
+			x.run = nil
+			x.content = content{}
+			x.isMixed = true
 		}
 		if seesSteps {
 			x.trains = p.Stepped
@@ -157,7 +161,8 @@ func (x *execution) isUnreadable() bool {
 const stopTime = 5
 
 func (r *Reader) newExecution(p *process) *execution {
-	x, status := &execution{process: *p, reader: r}, &r.status
+	x := &execution{process: *p, reader: r}
+	status := &r.status
 	x.Error = r.processes.cause(p)
 	if len(status.Added) > 0 {
 		x.Command = strings.TrimSpace(strings.Replace(x.Command, strings.Join(status.Added, " "), "", 1))
@@ -201,7 +206,9 @@ func (r *Reader) choose(ctx context.Context, x *execution, streams, logs []metri
 		if !isStream && r.isGone(ctx, output.File) {
 			continue
 		}
-		s, key, run := x.selection, fmt.Sprint(x.ID, " ", output.File, x.selection.FollowsTraining), r.whole
+		s := x.selection
+		key := fmt.Sprint(x.ID, " ", output.File, x.selection.FollowsTraining)
+		run := r.whole
 		s.Output = output
 		if isWhole := isSole && output.File == runs.Output && run.Selected().Output.File == ""; isWhole {
 			s.Output.From = 0
@@ -214,7 +221,10 @@ func (r *Reader) choose(ctx context.Context, x *execution, streams, logs []metri
 			continue
 		}
 		if x.run == nil || c.evaluates || (c.hasValues && !x.hasValues) {
-			x.run, x.selection, x.key, x.content = run, s, key, c
+			x.run = run
+			x.selection = s
+			x.key = key
+			x.content = c
 		}
 	}
 }

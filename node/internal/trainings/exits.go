@@ -50,7 +50,9 @@ func (l *processList) addExit(e *exit) {
 		return
 	}
 	if e.Running {
-		e.Ended, e.Code, e.Signal = math.Inf(1), 128+int(syscall.SIGTERM), int(syscall.SIGTERM)
+		e.Ended = math.Inf(1)
+		e.Code = 128 + int(syscall.SIGTERM)
+		e.Signal = int(syscall.SIGTERM)
 		for file, span := range e.Output {
 			e.Output[file] = programs.Span{From: span.From, Seen: metrics.NoEnd, To: metrics.NoEnd}
 		}
@@ -102,7 +104,8 @@ func (l *processList) isParallel(e *exit) bool {
 
 // majorPrograms returns the names of the programs that have taken much of the attempt's time.
 func (l *processList) majorPrograms() map[string]bool {
-	total, least := map[string]float64{}, 0.1 // seconds
+	total := map[string]float64{}
+	least := 0.1 // seconds
 	for _, e := range l.exits {
 		if !e.Main && !l.isServer(e) {
 			total[e.Name] += e.duration()
@@ -119,7 +122,8 @@ func (l *processList) majorPrograms() map[string]bool {
 // besideFailures returns the invocations of major programs that another has followed, if one of the
 // two has failed.
 func (l *processList) besideFailures() (list []*exit) {
-	major, previous := l.majorPrograms(), map[string]*exit{}
+	major := l.majorPrograms()
+	previous := map[string]*exit{}
 	for _, e := range l.exits {
 		before := previous[e.Name]
 		follows := before != nil && major[e.Name] && !before.overlaps(e)

@@ -51,7 +51,8 @@ func (s *Set) lacksValues(t *Training) bool {
 // leavesGapAfter reports whether values are missing between two executions of a training. It finds
 // the gaps of curves that are too short for their history to show them.
 func (x *execution) leavesGapAfter(earlier *execution) bool {
-	before, after := earlier.firstPass(), x.firstPass()
+	before := earlier.firstPass()
+	after := x.firstPass()
 	if earlier.wasBuffered {
 		return !x.hasPositions() || after.First > before.Last
 	}

@@ -59,15 +59,18 @@ func (h *headings) add(line []byte, offset int64) {
 		return
 	}
 	for _, m := range foldLine().FindAllStringSubmatch(text, -1) {
-		word, number := m[1]+m[2], m[3]
-		p, pieces := piece{section: h.whole, heading: text}, h.byWord[word]
+		word := m[1] + m[2]
+		number := m[3]
+		p := piece{section: h.whole, heading: text}
+		pieces := h.byWord[word]
 		if isScore := strings.Contains(number, "."); isScore || h.seen[word+number] || len(pieces) > fsm.MaxTrainings {
 			continue
 		}
 		if n := len(pieces); n > 0 {
 			p.section.From, pieces[n-1].section.To = offset, offset
 		}
-		h.seen[word+number], h.byWord[word] = true, append(pieces, p)
+		h.seen[word+number] = true
+		h.byWord[word] = append(pieces, p)
 		if len(h.byWord[word]) > len(h.longest) {
 			h.longest = h.byWord[word]
 		}

@@ -61,7 +61,8 @@ func Join(ctx context.Context, attempts []*Attempt) *Set {
 	s.attachTests()
 	s.failures = append(s.failures, s.unaccounted()...)
 	if len(s.List) > fsm.MaxTrainings {
-		s.List, s.omitted = s.List[:fsm.MaxTrainings], true
+		s.List = s.List[:fsm.MaxTrainings]
+		s.omitted = true
 	}
 	for _, t := range s.List {
 		// A script that starts its only training again has several of its executions in one output.
@@ -77,7 +78,8 @@ func Join(ctx context.Context, attempts []*Attempt) *Set {
 		}
 	}
 	if own = filter(own, func(t *Training) bool { return slices.Contains(s.List, t) }); len(own) > 0 {
-		s.Current, s.Skips = own[len(own)-1], !slices.Contains(own, s.List[0])
+		s.Current = own[len(own)-1]
+		s.Skips = !slices.Contains(own, s.List[0])
 	}
 	return s
 }

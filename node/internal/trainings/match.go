@@ -37,14 +37,16 @@ func (s *Set) continuedBy(x *execution, a *Attempt) (best *Training) {
 	most := unrelated
 	for _, t := range s.List {
 		if l := s.compare(t, x, a); l > most {
-			best, most = t, l
+			best = t
+			most = l
 		}
 	}
 	return best
 }
 
 func (s *Set) compare(t *Training, x *execution, a *Attempt) likeness {
-	last, label := t.last(), t.label()
+	last := t.last()
+	label := t.label()
 	earlier := t.attempts[len(t.attempts)-1]
 	isEarlier := earlier != a
 	isRetry := !isEarlier && last.end() <= x.Began

@@ -105,7 +105,9 @@ func meanMetrics(all []*fsm.Results) (means []fsm.Metric) {
 			}
 		}
 		if count == len(all) {
-			m.Last, m.Min, m.Max = m.Last/n, m.Min/n, m.Max/n
+			m.Last = m.Last / n
+			m.Min = m.Min / n
+			m.Max = m.Max / n
 			means = append(means, m)
 		}
 	}
@@ -129,7 +131,9 @@ func meanRows(all []*fsm.Results, metrics []fsm.Metric) (means []fsm.Row) {
 			continue
 		}
 		mean := rows[0]
-		mean.Step, mean.Epoch, mean.Source = math.NaN(), math.NaN(), fsm.RowSource{}
+		mean.Step = math.NaN()
+		mean.Epoch = math.NaN()
+		mean.Source = fsm.RowSource{}
 		for name, sum := range mean.Values {
 			for _, row := range rows[1:] {
 				value, has := row.Values[name]

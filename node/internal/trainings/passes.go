@@ -30,7 +30,8 @@ func (r *Reader) split(ctx context.Context, l *layout, x *execution) []*executio
 	}
 	x.sharedFile = r.overwrittenFile(l, x)
 	printed := r.printedBy(ctx, x, inFiles > 1 || x.sharedFile != "")
-	output, n := r.outputPieces(ctx, x, printed), inFiles
+	output := r.outputPieces(ctx, x, printed)
+	n := inFiles
 	lastMayLack := x.state != fsm.TrainingFinished
 	if inFiles < 2 || (lastMayLack && len(output) == n+1) {
 		n = len(output)
@@ -107,7 +108,8 @@ func (r *Reader) split(ctx context.Context, l *layout, x *execution) []*executio
 // hasPasses reports whether epochs that start again in the output, without a name, are trainings.
 // If they only may be, it sets x.isMerged.
 func (r *Reader) hasPasses(ctx context.Context, x *execution, printed *metrics.Run, output []piece) bool {
-	n, series := len(output), printed.Series()
+	n := len(output)
+	series := printed.Series()
 	if hasNoEpochs := output[0].Advances == 0; hasNoEpochs { // only headings have divided it
 		return true
 	}
@@ -120,7 +122,8 @@ func (r *Reader) hasPasses(ctx context.Context, x *execution, printed *metrics.R
 	differs := func(p piece) bool { return p.Sum != output[0].Sum }
 	if printsAgain := !mayBeInner && x.sharedFile == "" && !slices.ContainsFunc(output, differs); printsAgain {
 		if !x.isMeasured {
-			x.selection.Output, x.isRepeated = output[0].section, true
+			x.selection.Output = output[0].section
+			x.isRepeated = true
 			x.key += " once"
 			x.run = r.read(ctx, x.key, x.selection)
 		}
@@ -178,12 +181,16 @@ func (l *layout) appendedByOthers(x *execution, files [][]piece) string {
 // pass returns one of the n passes of an execution.
 func (r *Reader) pass(ctx context.Context, of *execution, i, n int, files [][]piece, output []piece) *execution {
 	x := *of
-	x.key, x.pass, x.doubts = fmt.Sprint(of.key, " ", i), i+1, doubts{}
+	x.key = fmt.Sprint(of.key, " ", i)
+	x.pass = i + 1
+	x.doubts = doubts{}
 	if !x.isParallel { // the passes share one list
 		x.written = nil
 	}
 	s := &x.selection
-	s.Output, s.Files, s.Stores = metrics.Section{}, map[string]metrics.Section{}, false
+	s.Output = metrics.Section{}
+	s.Files = map[string]metrics.Section{}
+	s.Stores = false
 	for k, pieces := range append(slices.Clip(files), output) {
 		if i >= len(pieces) {
 			continue
@@ -192,7 +199,8 @@ func (r *Reader) pass(ctx context.Context, of *execution, i, n int, files [][]pi
 		case k == len(files):
 			s.Output = p.section
 		case p.ID != "":
-			s.Stores, s.Tracked = true, p.ID
+			s.Stores = true
+			s.Tracked = p.ID
 		default:
 			// A directory of its own may have further files, such as those of a final test.
 			dir := path.Dir(p.section.File)
@@ -213,7 +221,9 @@ func (r *Reader) pass(ctx context.Context, of *execution, i, n int, files [][]pi
 		}
 	}
 	if i < n-1 {
-		x.state, x.Error, x.isStopped = fsm.TrainingFinished, "", false
+		x.state = fsm.TrainingFinished
+		x.Error = ""
+		x.isStopped = false
 	}
 	x.run = r.read(ctx, x.key, *s)
 	x.content = r.contentOf(x.run)

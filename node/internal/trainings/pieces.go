@@ -57,7 +57,8 @@ func (r *Reader) printedBy(ctx context.Context, x *execution, expectsPasses bool
 	case x.state == fsm.TrainingRunning, !r.mayHavePasses(ctx, s.Output):
 		return nil
 	}
-	s.Files, s.Stores = map[string]metrics.Section{}, false
+	s.Files = map[string]metrics.Section{}
+	s.Stores = false
 	return r.read(ctx, x.key+" output", s)
 }
 
@@ -76,7 +77,8 @@ func (r *Reader) outputPieces(ctx context.Context, x *execution, printed *metric
 	if printed == nil {
 		return nil
 	}
-	whole, passes := x.selection.Output, printedPasses(printed)
+	whole := x.selection.Output
+	passes := printedPasses(printed)
 	if advances := len(passes) > 0 && passes[0].Advances > 0; !advances && !x.isMeasured {
 		return r.foldPieces(ctx, x)
 	}
@@ -84,7 +86,8 @@ func (r *Reader) outputPieces(ctx context.Context, x *execution, printed *metric
 		return nil
 	}
 	for i, pass := range r.cutAtFailures(ctx, x, x.certain(passes)) {
-		p, start := piece{Pass: pass, section: whole}, whole.From+pass.Offset
+		p := piece{Pass: pass, section: whole}
+		start := whole.From + pass.Offset
 		if i > 0 {
 			p.section.From, list[i-1].section.To = start, start
 		}
@@ -111,11 +114,16 @@ func (r *Reader) cutAtFailures(ctx context.Context, x *execution, passes []metri
 			continue
 		}
 		s := metrics.Selection{Output: whole, Files: map[string]metrics.Section{}}
-		s.Output.From, s.Output.To = whole.From+at, whole.From+min(passes[i].End, at+searched)
+		s.Output.From = whole.From + at
+		s.Output.To = whole.From + min(passes[i].End, at+searched)
 		next := printedPasses(r.read(ctx, x.key+" after "+e.ID, s))
 		if len(next) > 0 && next[0].First <= math.Ceil(passes[i].First) {
-			first, second := passes[i], next[0]
-			second.After, second.Offset, second.End, first.End = at, at+second.Offset, first.End, at
+			first := passes[i]
+			second := next[0]
+			second.After = at
+			second.Offset = at + second.Offset
+			second.End = first.End
+			first.End = at
 			passes = slices.Concat(passes[:i], []metrics.Pass{first, second}, passes[i+1:])
 		}
 	}
@@ -172,7 +180,8 @@ func (x *execution) filePieces(ctx context.Context) (all [][]piece) {
 // before if it ends much later, unlike the files of ranks.
 func (x *execution) guessBeginnings(pieces []piece) {
 	for i := 1; i < len(pieces) && pieces[i].Began == 0; i++ {
-		before, p := pieces[i-1], &pieces[i]
+		before := pieces[i-1]
+		p := &pieces[i]
 		started := max(x.Began, x.reader.status.Began)
 		for _, e := range x.reader.processes.runningAt(p.Ended) {
 			started = max(started, e.Began)

@@ -188,7 +188,8 @@ func (l *processList) makeRoom() bool {
 	if len(l.all) < maxProcesses {
 		return true
 	}
-	least, at := takesSteps+1, -1
+	least := takesSteps + 1
+	at := -1
 	for i, p := range slices.Backward(l.all) {
 		worth := p.activity()
 		switch {
@@ -198,7 +199,8 @@ func (l *processList) makeRoom() bool {
 			worth = max(worth, writesLogs)
 		}
 		if p.Ended > 0 && worth < least {
-			least, at = worth, i
+			least = worth
+			at = i
 		}
 		if least == silent {
 			break
@@ -224,7 +226,8 @@ func (l *processList) ancestors(p *process) (list []*process) {
 // leaders returns copies of the processes that may be trainings, each with the files of its helpers.
 // Launchers, further ranks and the filters of pipelines are none.
 func (l *processList) leaders() (list []*process) {
-	launches, filters := map[*process]bool{}, map[string]bool{}
+	launches := map[*process]bool{}
+	filters := map[string]bool{}
 	for _, p := range l.all {
 		for _, id := range p.Filters {
 			filters[id] = true
@@ -245,7 +248,8 @@ func (l *processList) leaders() (list []*process) {
 		}
 		if leader == nil {
 			leader = new(*p)
-			leader.Files, leader.Reads = map[string]opening{}, maps.Clone(p.Reads)
+			leader.Files = map[string]opening{}
+			leader.Reads = maps.Clone(p.Reads)
 			list = append(list, leader)
 		}
 		leaderOf[p.ID] = leader

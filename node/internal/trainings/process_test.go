@@ -22,7 +22,8 @@ func records(n int, others string) *strings.Reader {
 
 func TestManyProcessesDisplaceNoTraining(t *testing.T) {
 	for others, omitted := range map[string]bool{`"code":0`: false, `"code":1`: false, `"scores":true`: false, `"counts":true`: true} {
-		l, file := processList{byID: map[string]*process{}}, records(10_000, others)
+		l := processList{byID: map[string]*process{}}
+		file := records(10_000, others)
 		if err := l.read(file, file.Size()); err != nil {
 			t.Fatal(err)
 		}

@@ -94,8 +94,10 @@ func (r *Reader) Reset() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.processes = processList{byID: map[string]*process{}}
-	r.anchors, r.parts = map[string]int64{}, map[string]*part{}
-	r.restarts, r.headings = map[metrics.Section]bool{}, map[string]*headings{}
+	r.anchors = map[string]int64{}
+	r.parts = map[string]*part{}
+	r.restarts = map[metrics.Section]bool{}
+	r.headings = map[string]*headings{}
 	r.last = &Attempt{reader: r}
 }
 
@@ -111,7 +113,9 @@ func (r *Reader) Update(ctx context.Context, status Status) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.status.Over && status.Class == "" { // the state lags behind the report of the end
-		status.Over, status.Class, status.Ended = true, r.status.Class, r.status.Ended
+		status.Over = true
+		status.Class = r.status.Class
+		status.Ended = r.status.Ended
 	}
 	r.status = status
 	_, r.err = r.whole.Update(ctx, time.Now(), status.Over)

@@ -28,7 +28,8 @@ func (r *Reader) mayHavePasses(ctx context.Context, s metrics.Section) bool {
 	if end-s.From <= short {
 		return true
 	}
-	may, counters := foldName().Match(r.text(ctx, s.File, s.From, s.From+headingSize)), epochCounters{}
+	may := foldName().Match(r.text(ctx, s.File, s.From, s.From+headingSize))
+	counters := epochCounters{}
 	for at := s.From; at < min(end, s.From+maxSearched) && !may && ctx.Err() == nil; at += searchStep {
 		may = counters.startAgain(r.text(ctx, s.File, at, min(end, at+searchStep)))
 	}

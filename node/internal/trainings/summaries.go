@@ -93,7 +93,8 @@ func (x *execution) finalValues(s metrics.Series) (values []float64) {
 	highest := math.Inf(-1)
 	for _, p := range points {
 		if at := math.Ceil(p.To); at > highest {
-			highest, values = at, nil
+			highest = at
+			values = nil
 		}
 		values = append(values, p.Last)
 	}

@@ -39,7 +39,8 @@ func (r *Reader) guessFailure(ctx context.Context, x *execution) {
 		return
 	}
 	if text := r.finalError(ctx, x.selection.Output); text != "" {
-		x.state, x.Error = fsm.TrainingFailed, text
+		x.state = fsm.TrainingFailed
+		x.Error = text
 	}
 }
 
@@ -64,7 +65,8 @@ func (r *Reader) guessCaughtErrors(ctx context.Context, l *layout, all []*execut
 		}
 		isClean := func(o *execution) bool { return isAhead(o) && r.printedError(ctx, l, o) == "" }
 		if text := r.printedError(ctx, l, x); text != "" && (known || slices.ContainsFunc(list, isClean)) {
-			x.state, x.Error = fsm.TrainingFailed, text
+			x.state = fsm.TrainingFailed
+			x.Error = text
 		}
 	}
 }

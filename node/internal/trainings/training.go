@@ -102,8 +102,10 @@ func (t *Training) link(ctx context.Context) error {
 		}
 		run, err := x.own(ctx)
 		a := t.attempts[i]
-		when, start := a.Attempt, history.Start{Known: history.StartedOver}
-		when.Began, when.Ended = max(when.Began, x.selection.Since), cmp.Or(x.selection.Until, when.Ended)
+		when := a.Attempt
+		start := history.Start{Known: history.StartedOver}
+		when.Began = max(when.Began, x.selection.Since)
+		when.Ended = cmp.Or(x.selection.Until, when.Ended)
 		if t.Run != nil {
 			start = x.startAfter(earlier, a)
 		}
@@ -114,7 +116,8 @@ func (t *Training) link(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("join a training: %w", err)
 		}
-		t.Run, earlier = run, x
+		t.Run = run
+		earlier = x
 		tag = fmt.Sprint(a.Number, x.key, x.selection.Output, a.Rules)
 	}
 	return nil

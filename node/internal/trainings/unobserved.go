@@ -49,7 +49,8 @@ func (r *Reader) unobserved(ctx context.Context, l *layout) []*execution {
 
 // executionsIn returns the executions in a log, or in the output and the metrics files.
 func (r *Reader) executionsIn(ctx context.Context, l *layout, file string) []*execution {
-	x, found := r.newExecution(&process{Stdout: file, Stderr: file, Command: file}), r.whole.Selected().Found
+	x := r.newExecution(&process{Stdout: file, Stderr: file, Command: file})
+	found := r.whole.Selected().Found
 	x.selection = metrics.Selection{Files: map[string]metrics.Section{}, Found: found}
 	section := metrics.Section{File: file, To: metrics.NoEnd}
 	if file == runs.Output {

@@ -13,9 +13,11 @@ import (
 // ends returns the interval that the unit interval maps to. Half a step is added on each side, so
 // that the endpoints are as likely as their neighbors.
 func ends(r *fsm.Range) (low, high float64) {
-	low, high = r.Min, r.Max
+	low = r.Min
+	high = r.Max
 	if r.Step > 0 {
-		low, high = r.Min-r.Step/2, valueAt(r, r.Size()-1)+r.Step/2
+		low = r.Min - r.Step/2
+		high = valueAt(r, r.Size()-1) + r.Step/2
 	}
 	if r.Log {
 		return math.Log(max(low, r.Min/2)), math.Log(high)
@@ -42,7 +44,8 @@ func fromUnit(r *fsm.Range, u float64) float64 {
 		return min(math.Floor(u*r.Size()), r.Size()-1)
 	}
 	low, high := ends(r)
-	x, resolution := low+u*(high-low), (high-low)/300
+	x := low + u*(high-low)
+	resolution := (high - low) / 300
 	if r.Log {
 		x = math.Exp(x)
 		resolution *= x

@@ -32,7 +32,8 @@ func bowl(method fsm.SearchMethod) (fsm.Search, func(fsm.Point) float64) {
 		if p[0] > 0.3 {
 			return math.NaN() // the trial diverges
 		}
-		x, y := math.Log10(p[0])+2, p[1]-0.2
+		x := math.Log10(p[0]) + 2
+		y := p[1] - 0.2
 		return x*x + 10*y*y + math.Abs(p[2]-1)
 	}
 }
@@ -94,10 +95,13 @@ func TestValuesLieInTheirRangesAndDoNotRepeat(t *testing.T) {
 			case 0:
 				r = fsm.Range{Choices: choices(n)}
 			case 1:
-				r.Min, r.Step, r.Integer = math.Round(r.Min), 3, true
+				r.Min = math.Round(r.Min)
+				r.Step = 3
+				r.Integer = true
 				r.Max = r.Min + float64(3*n+1)
 			case 2:
-				r.Min, r.Step = math.Round(math.Mod(r.Min, 50))/10, 0.1
+				r.Min = math.Round(math.Mod(r.Min, 50)) / 10
+				r.Step = 0.1
 				r.Max = r.Min + float64(n)/10
 			default:
 				r.Max = r.Min + rapid.Float64Range(max(1e-9, math.Abs(r.Min)/1e6), 1e14).Draw(t, "width")

@@ -46,7 +46,8 @@ func Others(v fsm.View, b *fsm.Batch, trial uint64, index int) []float64 {
 // Judge returns the reason to stop a trial at a check where the other trials had the given scores,
 // or the zero Message if it continues. A tied trial continues.
 func Judge(s *fsm.Search, at fsm.Check, others []float64) message.Message {
-	own, step := float64(at.Best), strconv.FormatFloat(float64(at.Step), 'f', -1, 64)
+	own := float64(at.Best)
+	step := strconv.FormatFloat(float64(at.Step), 'f', -1, 64)
 	others = slices.SortedFunc(slices.Values(others), func(a, b float64) int { return compare(s.Goal, a, b) })
 	ahead := 0
 	for ahead < len(others) && s.Goal.Better(others[ahead], own) {

@@ -65,13 +65,15 @@ func (m *model) draw(dice *rand.Rand) fsm.Point {
 	var best fsm.Point
 	bestRatio := math.Inf(-1)
 	for range candidates {
-		p, ratio := make(fsm.Point, len(m.ranges)), 0.0
+		p := make(fsm.Point, len(m.ranges))
+		ratio := 0.0
 		for i := range m.ranges {
 			p[i] = m.good[i].draw(dice)
 			ratio += math.Log(m.good[i].at(p[i]) / m.rest[i].at(p[i]))
 		}
 		if best == nil || ratio > bestRatio {
-			best, bestRatio = p, ratio
+			best = p
+			bestRatio = ratio
 		}
 	}
 	return best
@@ -124,10 +126,12 @@ func (d *density) at(x float64) float64 {
 	if len(d.of.Choices) > 0 {
 		return d.Weights[int(x)]
 	}
-	u, sum := toUnit(d.of, x), 0.0
+	u := toUnit(d.of, x)
+	sum := 0.0
 	for i, mu := range d.Mus {
 		width := math.Sqrt2 * d.Sigmas[i]
-		z, within := (u-mu)/width, math.Erf((1-mu)/width)+math.Erf(mu/width)
+		z := (u - mu) / width
+		within := math.Erf((1-mu)/width) + math.Erf(mu/width)
 		sum += d.Weights[i] * math.Exp(-z*z) / (width * within)
 	}
 	return sum

@@ -42,7 +42,8 @@ func (c *Client) ShipCodeWithProgress(ctx context.Context, s api.CodeSnapshot, o
 	for _, f := range s.Files {
 		bySum[f.SHA256] = f
 	}
-	least, vain := int64(-1), 0
+	least := int64(-1)
+	vain := 0
 	for {
 		var got api.CodeShipped
 		err := c.send(ctx, api.CodePath, nil, "application/json", bytes.NewReader(question), &got)
@@ -56,7 +57,8 @@ func (c *Client) ShipCodeWithProgress(ctx context.Context, s api.CodeSnapshot, o
 				left += bySum[g.SHA256].Size - g.Have + 1
 			}
 			if least < 0 || left < least {
-				least, vain = left, 0
+				least = left
+				vain = 0
 			}
 			total := done.Bytes + left - int64(len(got.Missing))
 			err = c.sendCode(ctx, got.Missing, bySum, open, func(n int) {

@@ -37,7 +37,9 @@ func (c *Client) Like(ctx context.Context, id uint64, r api.LikeRequest) (api.Ad
 }
 
 func (c *Client) submit(ctx context.Context, q call) (added api.Added, err error) {
-	q.method, q.out, q.index = http.MethodPost, &added, &added.Index
+	q.method = http.MethodPost
+	q.out = &added
+	q.index = &added.Index
 	if q.key == "" {
 		q.key = rand.Text()
 	}

@@ -179,7 +179,8 @@ func (c *Client) giveUp(ctx context.Context, q call, err error, unsure bool) err
 			hint = message.New("api.repeat_with_flag", "key", q.key)
 		}
 		e := api.NewOutcomeUnknown(q.key, message.New("api.outcome_unconfirmed", "error", cause))
-		e.Hint, e.RetryAfter = e.Codes.Say("hint", hint), 0
+		e.Hint = e.Codes.Say("hint", hint)
+		e.RetryAfter = 0
 		return e
 	case errors.As(err, &refusal):
 		return err
@@ -287,7 +288,8 @@ func (d decoder) problem(resp *http.Response) *api.Error {
 	if err != nil || d.unmarshal(data, e) != nil || e.Title == "" {
 		e = api.NewError(resp.StatusCode, message.New("api.foreign_answer", "status", resp.Status), message.New("api.is_it_cvlab"))
 	}
-	e.Status, e.Stale = resp.StatusCode, staleOf(resp.Header)
+	e.Status = resp.StatusCode
+	e.Stale = staleOf(resp.Header)
 	e.RetryAfter, _ = strconv.Atoi(resp.Header.Get("Retry-After"))
 	return e
 }

@@ -26,6 +26,11 @@ func (c *Client) CompleteSeries(ctx context.Context, id uint64, attempt int, s *
 		}
 		steps, values = append(steps, m.Series[0].Steps...), append(values, m.Series[0].Values...)
 	}
-	s.Steps, s.Values, s.Wall, s.Min, s.Max, s.Mean = steps, values, nil, nil, nil, nil
+	s.Steps = steps
+	s.Values = values
+	s.Wall = nil
+	s.Min = nil
+	s.Max = nil
+	s.Mean = nil
 	return nil
 }

@@ -85,7 +85,9 @@ func (c *Cluster) State() *fsm.State { return c.state }
 func (c *Cluster) Propose(_ context.Context, e fsm.Entry) (fsm.Result, error) {
 	c.Lock()
 	c.Proposals++
-	n, before, after := c.Proposals, c.Before, c.After
+	n := c.Proposals
+	before := c.Before
+	after := c.After
 	writable := c.Leader != "" && c.Trouble == ""
 	c.Unlock()
 	if !writable {

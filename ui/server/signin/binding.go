@@ -140,9 +140,11 @@ func (k known) newName(v fsm.View) (string, error) {
 	var why message.Message
 	switch announced := v.PersonAnnounced([]string{k.name}); {
 	case announced != nil: // probably that user, but a name proves nothing
-		name, why = announced.Name, message.New("api.name_no_proof", "account", message.Clip(k.name, 64))
+		name = announced.Name
+		why = message.New("api.name_no_proof", "account", message.Clip(k.name, 64))
 	case !usual().MatchString(name) || name == adminUser || !account.ValidName(name) || name == "root":
-		name, why = "NAME", message.New("api.name_unusable", "name", message.Clip(k.name, 64))
+		name = "NAME"
+		why = message.New("api.name_unusable", "name", message.Clip(k.name, 64))
 	case v.NameTaken(name):
 		why = message.New("api.name_taken", "user", name)
 	case v.Version() < fsm.Version17: // it would run as the Unix account of that name

@@ -25,7 +25,8 @@ func isInvitation(a *fsm.Access) bool {
 
 // InviteUser creates a one-time link that signs a user in and gives them a token.
 func (s *Users) InviteUser(w http.ResponseWriter, r *http.Request, q api.InviteRequest) error {
-	name, by := strings.TrimSpace(q.User), handler.CallerOf(r).User
+	name := strings.TrimSpace(q.User)
+	by := handler.CallerOf(r).User
 	if err := handler.CheckText("user", name, 64); err != nil {
 		return err
 	}

@@ -45,7 +45,8 @@ func tokenInfo(v fsm.View, a *fsm.Access, now time.Time) api.TokenInfo {
 
 // RevokeToken revokes a token and everything derived from it.
 func (s *Users) RevokeToken(w http.ResponseWriter, r *http.Request) error {
-	id, view := handler.PathValue(r, "token"), s.Cluster.State().View()
+	id := handler.PathValue(r, "token")
+	view := s.Cluster.State().View()
 	if _, err := s.Commit(w, r, &fsm.Revoke{ID: id}); err != nil {
 		return err
 	}

@@ -17,7 +17,8 @@ func ownedBy(v fsm.View, user string) *api.Owned {
 	}
 	x := &api.Owned{PrivateProjects: api.NonNil(o.Private), PublicProjects: api.NonNil(o.Public), Datasets: []string{}}
 	for _, d := range o.Datasets {
-		text, tree := d.Name, v.Tree(d.Versions[len(d.Versions)-1].Tree)
+		text := d.Name
+		tree := v.Tree(d.Versions[len(d.Versions)-1].Tree)
 		for n := range v.Nodes() {
 			// The administrator may be about to delete the user's home directory.
 			if h := tree.Holder(n.ID); h != nil && h.Original {

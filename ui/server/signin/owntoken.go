@@ -16,7 +16,9 @@ const ownTokenLife = 90 * 24 * time.Hour
 
 // OwnTokens lists the caller's tokens without their secrets.
 func (s *Users) OwnTokens(w http.ResponseWriter, r *http.Request) error {
-	out, who, now := api.TokensAnswer{Tokens: []api.TokenInfo{}}, handler.CallerOf(r).User, s.Cluster.Now()
+	out := api.TokensAnswer{Tokens: []api.TokenInfo{}}
+	who := handler.CallerOf(r).User
+	now := s.Cluster.Now()
 	view := s.Cluster.State().View()
 	for a := range view.AllAccess() {
 		if a.Kind != fsm.AccessUser || a.User != who {
@@ -62,7 +64,8 @@ func (s *Users) CreateOwnToken(w http.ResponseWriter, r *http.Request) error {
 // session derive from the caller's token. A browser session is refused, because it may have no token
 // that would limit them.
 func (s *Users) CreateOwnLink(w http.ResponseWriter, r *http.Request) error {
-	who, view := handler.CallerOf(r), s.Cluster.State().View()
+	who := handler.CallerOf(r)
+	view := s.Cluster.State().View()
 	if who.Access.Kind != fsm.AccessUser {
 		return api.NewError(http.StatusUnprocessableEntity, message.New("welcome.link_needs_token"))
 	}

@@ -42,7 +42,8 @@ func (s *Users) Me(w http.ResponseWriter, r *http.Request) error {
 // ListTokens lists tokens without their secrets.
 func (s *Users) ListTokens(w http.ResponseWriter, _ *http.Request) error {
 	out := api.TokensAnswer{Tokens: []api.TokenInfo{}}
-	view, now := s.Cluster.State().View(), s.Cluster.Now()
+	view := s.Cluster.State().View()
+	now := s.Cluster.Now()
 	for a := range view.AllAccess() {
 		out.Tokens = append(out.Tokens, tokenInfo(view, a, now))
 	}
@@ -154,7 +155,8 @@ func (s *Users) ListSessions(w http.ResponseWriter, r *http.Request) error {
 	if all && !who.Role.Allows(fsm.Admin) {
 		return api.NewError(http.StatusForbidden, message.New("api.sessions_of_others"))
 	}
-	out, now := api.SessionsAnswer{Sessions: []api.Session{}}, s.Cluster.Now()
+	out := api.SessionsAnswer{Sessions: []api.Session{}}
+	now := s.Cluster.Now()
 	for a := range s.Cluster.State().View().AllAccess() {
 		if a.Kind == fsm.AccessSession && !a.Expired(now) && (all || a.User == who.User) {
 			out.Sessions = append(out.Sessions, api.Session{
@@ -168,7 +170,8 @@ func (s *Users) ListSessions(w http.ResponseWriter, r *http.Request) error {
 
 // RevokeSession signs a browser out.
 func (s *Users) RevokeSession(w http.ResponseWriter, r *http.Request) error {
-	id, who := handler.PathValue(r, "session"), handler.CallerOf(r)
+	id := handler.PathValue(r, "session")
+	who := handler.CallerOf(r)
 	a := s.Cluster.State().View().AccessByID(id)
 	if a == nil || a.Kind != fsm.AccessSession || (a.User != who.User && !who.Role.Allows(fsm.Admin)) {
 		return api.NewError(http.StatusNotFound, message.New("api.session_not_found"), message.New("api.list_sessions"))

@@ -13,7 +13,8 @@ import (
 // PreviewRemoval returns what RemoveUser would do. It is a route of its own rather than a
 // parameter, so that a node of an older release cannot mistake it for the removal.
 func (s *Users) PreviewRemoval(w http.ResponseWriter, r *http.Request) error {
-	name, view := handler.PathValue(r, "name"), s.Cluster.State().View()
+	name := handler.PathValue(r, "name")
+	view := s.Cluster.State().View()
 	if !view.Mentions(name) {
 		return api.NewError(http.StatusNotFound, message.New("state.user_not_found", "user", name))
 	}
@@ -52,7 +53,8 @@ func (s *Users) RemoveUser(w http.ResponseWriter, r *http.Request) error {
 	}
 	// An experiment may have started or ended in the meantime.
 	removal, after := removalOf(before, name, s.Cluster.Now()), removalOf(s.Cluster.State().View(), name, s.Cluster.Now())
-	removal.Running, removal.CancelCommand = after.Running, after.CancelCommand
+	removal.Running = after.Running
+	removal.CancelCommand = after.CancelCommand
 	out := api.MessageAnswer{Removal: removal}
 	out.Message = out.Codes.Say("message", describeRemoval(name, removal, stepwise, transfer.To))
 	return handler.Answer(w, http.StatusOK, out)
@@ -60,7 +62,8 @@ func (s *Users) RemoveUser(w http.ResponseWriter, r *http.Request) error {
 
 // removalOf returns what removing a user from v does.
 func removalOf(v fsm.View, name string, now time.Time) *api.UserRemoval {
-	activity, held := v.ActivityOf(name, now), credentialsByUser(v, now)[name]
+	activity := v.ActivityOf(name, now)
+	held := credentialsByUser(v, now)[name]
 	x := &api.UserRemoval{
 		Shells: api.NonNil(activity.Shells), Held: api.NonNil(activity.Pending), Running: api.NonNil(activity.Running),
 		Subscriptions: len(activity.Subscriptions), Reservations: api.NonNil(activity.Reservations),

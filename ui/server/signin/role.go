@@ -27,7 +27,8 @@ func (s *Users) changeRole(w http.ResponseWriter, r *http.Request, name string, 
 		}
 	}
 	said := []message.Message{message.New("api.role_changed", "user", name, "role", message.Word(role))}
-	rule, pinned := fsm.Admission{Who: name, Role: role}, false
+	rule := fsm.Admission{Who: name, Role: role}
+	pinned := false
 	switch person := view.Person(name); {
 	case view.IdentityProvider() == nil || !hasIdentity(person) || person.Blocked:
 	case isUserRule(rule) && view.Version() >= fsm.Version17:
@@ -35,7 +36,8 @@ func (s *Users) changeRole(w http.ResponseWriter, r *http.Request, name string, 
 		if err := s.prependRule(w, r, *view.IdentityProvider(), rule); err != nil {
 			return err
 		}
-		said, pinned = append(said, message.New("api.role_rule_added", "rule", name+"="+string(role))), true
+		said = append(said, message.New("api.role_rule_added", "rule", name+"="+string(role)))
+		pinned = true
 	default:
 		// The name would be read as an address or a group. Or there may be older nodes, which match
 		// it against the name at the provider, which anyone may be able to choose.

@@ -19,7 +19,8 @@ import (
 
 // ListUsers lists everyone who has or had access, is invited, or owns experiments.
 func (s *Users) ListUsers(w http.ResponseWriter, r *http.Request) error {
-	view, now := s.Cluster.State().View(), s.Cluster.Now()
+	view := s.Cluster.State().View()
+	now := s.Cluster.Now()
 	by := map[string]*api.User{}
 	get := func(name string) *api.User {
 		if by[name] == nil {
@@ -59,15 +60,22 @@ func (s *Users) ListUsers(w http.ResponseWriter, r *http.Request) error {
 	out := make([]api.User, 0, len(by))
 	for _, u := range by {
 		sum := present.UsageSum(used[u.Name])
-		u.GPUSeconds, u.IdleGPUSeconds, u.WaitedSeconds = sum.GPUSeconds, sum.IdleGPUSeconds, sum.WaitedSeconds
-		u.Role, u.Machines = held[u.Name].role, held[u.Name].machines
+		u.GPUSeconds = sum.GPUSeconds
+		u.IdleGPUSeconds = sum.IdleGPUSeconds
+		u.WaitedSeconds = sum.WaitedSeconds
+		u.Role = held[u.Name].role
+		u.Machines = held[u.Name].machines
 		u.Status, u.AssignedRole, u.Expires = accessStatus(view, u.Name, held[u.Name])
 		u.Removed = u.Status == api.UserRemoved
 		if p := view.Person(u.Name); p != nil {
-			u.Account, u.UserID, u.AllowSetuid, u.OnlyUserID = p.Account, p.ID, p.MayGain, p.OnlyID()
+			u.Account = p.Account
+			u.UserID = p.ID
+			u.AllowSetuid = p.MayGain
+			u.OnlyUserID = p.OnlyID()
 			if admin {
 				u.Issuer, u.Subject = p.Identity()
-				u.SignsInAs, u.Blocked = p.SignsInAs, p.Blocked
+				u.SignsInAs = p.SignsInAs
+				u.Blocked = p.Blocked
 			}
 		}
 		out = append(out, *u)
@@ -81,7 +89,8 @@ func (s *Users) ListUsers(w http.ResponseWriter, r *http.Request) error {
 
 // accessStatus returns a user's status, their assigned role, and when their access ends or ended.
 func accessStatus(v fsm.View, name string, held userCredentials) (api.UserStatus, fsm.Role, *time.Time) {
-	p, provider := v.Person(name), v.IdentityProvider()
+	p := v.Person(name)
+	provider := v.IdentityProvider()
 	sso := provider != nil && hasIdentity(p) && !p.Blocked
 	expired := cmp.Or(held.expired, &fsm.Access{})
 	switch {
@@ -112,7 +121,8 @@ const (
 // resolveAccounts sets the account that each user's experiments run as on this machine.
 func (s *Users) resolveAccounts(ctx context.Context, users []api.User) {
 	status := s.Cluster.Status(ctx)
-	node, machine := status.Accounts.Account, status.Answered.Name
+	node := status.Accounts.Account
+	machine := status.Answered.Name
 	if node == "" {
 		return
 	}

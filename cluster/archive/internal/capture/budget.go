@@ -105,5 +105,7 @@ func (b *budget) spend(c change) {
 			}
 		}
 	}
-	b.stored, b.oldest, b.published = c.at, time.Time{}, false
+	b.stored = c.at
+	b.oldest = time.Time{}
+	b.published = false
 }

@@ -17,7 +17,8 @@ import (
 // PackCaches moves the caches that an ended run has written into its datasets from its directory to
 // the store. Every run of a sweep writes the same ones, and the store has equal content only once.
 func (a *Archiver) PackCaches(ctx context.Context, final *snapshot.Snapshot) (failed error) {
-	c, run := a.Catalog, final.Run
+	c := a.Catalog
+	run := final.Run
 	pins := c.Store.Pin()
 	defer pins.Release()
 	var packed []store.Entry

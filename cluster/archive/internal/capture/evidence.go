@@ -23,7 +23,8 @@ type saveCheck struct {
 }
 
 func (v *saveCheck) add(cause runs.Cause, name string) {
-	v.Evidence, v.Damaged = cmp.Or(v.Evidence, runs.Evidence{Cause: cause, Path: name}), append(v.Damaged, name)
+	v.Evidence = cmp.Or(v.Evidence, runs.Evidence{Cause: cause, Path: name})
+	v.Damaged = append(v.Damaged, name)
 }
 
 // judge examines the directory of a job that has ended.
@@ -134,7 +135,8 @@ func (o *observer) unfinished(l *look, quiet time.Duration) string {
 		return last.Path
 	}
 	for _, next := range earlier {
-		delay, limit := next.Modified.Sub(was.Modified), plan.BurstGap+plan.WritingTime(next.Content.Size)
+		delay := next.Modified.Sub(was.Modified)
+		limit := plan.BurstGap + plan.WritingTime(next.Content.Size)
 		if delay < 0 || delay > limit || age >= delay+plan.BurstGap || next.Path == was.Path {
 			continue
 		}
@@ -201,14 +203,17 @@ func (o *observer) madeDir(l *look) string {
 // predecessor returns the previous version of a file, or else the newest file of its series,
 // preferably with the same role.
 func predecessor(earlier []store.Entry, name string) (found store.Entry, ok bool) {
-	want, exact := series(name), false
+	want := series(name)
+	exact := false
 	for _, e := range earlier {
 		if e.Path == name {
 			return e, true
 		}
 		same := role(e.Path) == role(name)
 		if better := (same && !exact) || (same == exact && !e.Modified.Before(found.Modified)); better && series(e.Path) == want {
-			found, ok, exact = e, true, same
+			found = e
+			ok = true
+			exact = same
 		}
 	}
 	return found, ok

@@ -68,7 +68,8 @@ func TestUndo(t *testing.T) {
 			t.Parallel()
 			withJob(t, func(j *fakeJob) {
 				j.play(c.script)
-				final, undone := j.end(c.end), ""
+				final := j.end(c.end)
+				undone := ""
 				if final.Verdict == nil {
 					undone = strings.Join(differing(final, j.best(snapshot.Quiet)), " ")
 				}

@@ -78,7 +78,9 @@ func (a *Archiver) Finalize(ctx context.Context, run runs.Ref) (*snapshot.Snapsh
 	for _, released := range snapshot.Select(h.Snapshots, run, snapshot.Loose) {
 		if released.Verdict != nil { // an older binary has judged the directory
 			s = s.With(released.Entries...)
-			s.Verdict, s.Evidence, s.Damaged = released.Verdict, runs.Evidence{}, nil
+			s.Verdict = released.Verdict
+			s.Evidence = runs.Evidence{}
+			s.Damaged = nil
 		}
 	}
 	if old.Ended {
@@ -137,7 +139,8 @@ func (r *reader) readFinal(ctx context.Context, t *rundir.Tree, old, quiet *snap
 			entries = append(entries, was)
 			continue
 		}
-		e, err := store.Entry{Path: f.Path, Mode: f.Mode, Modified: f.Modified()}, failed
+		e := store.Entry{Path: f.Path, Mode: f.Mode, Modified: f.Modified()}
+		err := failed
 		if err == nil {
 			progress.Report(ctx, progress.ReadingTime(f.Stamp.Size()))
 			e, err = r.read(ctx, nil, file{File: f}, nil)
@@ -149,7 +152,8 @@ func (r *reader) readFinal(ctx context.Context, t *rundir.Tree, old, quiet *snap
 		case errors.Is(err, fs.ErrNotExist):
 			continue
 		case err != nil:
-			failed, e.Content = err, store.Content{Size: f.Stamp.Size()}
+			failed = err
+			e.Content = store.Content{Size: f.Stamp.Size()}
 		case same && e.Content != was.Content:
 			v.add(runs.CauseTruncated, f.Path)
 		}
@@ -166,7 +170,8 @@ func (a *Archiver) HandOn(ctx context.Context, run, next runs.Ref, inputs *runs.
 		return 0, err
 	}
 	s := final.With()
-	s.Rev, s.Successor = nextRev(final), next
+	s.Rev = nextRev(final)
+	s.Successor = next
 	for i, grade := range plan.Grade(s, a.Catalog.Classifier) {
 		if e := s.Entries[i]; grade < plan.Essential && inputs.Inherited(e.Path, e.Content.Size, e.Modified) {
 			s.HandedOn = append(s.HandedOn, e.Path)

@@ -40,7 +40,8 @@ type fakeJob struct {
 
 func withJob(t *testing.T, do func(*fakeJob)) {
 	synctest.Test(t, func(t *testing.T) {
-		top, logger := t.TempDir(), slog.New(slog.NewTextHandler(t.Output(), nil))
+		top := t.TempDir()
+		logger := slog.New(slog.NewTextHandler(t.Output(), nil))
 		j := &fakeJob{t: t, dir: top + "/runs/3/1", job: Job{State: Running, Started: time.Now()}}
 		j.run = runs.Ref{Token: fsm.Token{RecoveryEpoch: 1, Index: 7}, Experiment: 3, Attempt: 1, Node: "a"}
 		j.must(os.MkdirAll(j.dir, 0o755))
@@ -99,7 +100,8 @@ func (j *fakeJob) record(runs.Ref) {
 func (j *fakeJob) snapshots() (taken []*snapshot.Snapshot) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	taken, j.taken = j.taken, nil
+	taken = j.taken
+	j.taken = nil
 	return taken
 }
 
@@ -169,7 +171,8 @@ func (j *fakeJob) open(name string) *os.File {
 // end ends the job and returns its final snapshot.
 func (j *fakeJob) end(state State) *snapshot.Snapshot {
 	j.mu.Lock()
-	j.job.State, j.job.Ended = state, time.Now()
+	j.job.State = state
+	j.job.Ended = time.Now()
 	j.mu.Unlock()
 	final, err := j.archiver.Finalize(j.t.Context(), j.run)
 	j.must(err)

@@ -241,7 +241,8 @@ func (o *observer) keptOpen(f file, now time.Time) bool {
 
 func (o *observer) probe(dir *rundir.Dir, f file, now time.Time, running bool) probe {
 	last := o.last.file(f.Path)
-	p, same := last.probe, last.stamp.Holds(f.Stamp)
+	p := last.probe
+	same := last.stamp.Holds(f.Stamp)
 	p.stamp = f.Stamp
 	if same && (!last.open() || !running) {
 		return p
@@ -283,7 +284,8 @@ func (o *observer) continues(opened *os.File, f file) bool {
 	if earlier.Size == 0 || f.size() <= earlier.Size {
 		return false
 	}
-	data, long := make([]byte, 1), earlier.List || isUnread(was)
+	data := make([]byte, 1)
+	long := earlier.List || isUnread(was)
 	if !long {
 		data = make([]byte, earlier.Size)
 	}

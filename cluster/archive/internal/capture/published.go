@@ -20,7 +20,8 @@ func (w *watcher) takePublished(ctx context.Context, t *rundir.Tree) {
 	if publish.SeqOf(newest.Path) <= w.published {
 		return
 	}
-	w.published, w.budget.published = publish.SeqOf(newest.Path), true
+	w.published = publish.SeqOf(newest.Path)
+	w.budget.published = true
 	if err := w.putPublished(ctx, newest); err != nil {
 		w.Logger.Info("a published checkpoint is not copied", "experiment", w.run.Experiment, "checkpoint", w.published, "error", err)
 		return

@@ -25,7 +25,8 @@ func (w *watcher) change(l *look) change {
 	for _, f := range l.changed {
 		c.logs = c.logs && f.Appended && f.Stream
 		if f.costly() && w.isReadable(l, f) {
-			c.large, c.isNew = append(c.large, f), true
+			c.large = append(c.large, f)
+			c.isNew = true
 		}
 	}
 	for _, f := range w.unread {
@@ -93,7 +94,10 @@ func (w *watcher) takeQuiet(ctx context.Context, l *look, c change, due bool) er
 		w.secure(l, c, next)
 	}
 	w.countWaste(l, fresh)
-	w.quiet, w.unread, w.pending, l.removed = next, unread, time.Time{}, nil
+	w.quiet = next
+	w.unread = unread
+	w.pending = time.Time{}
+	l.removed = nil
 	w.show(w.run, func(j *watched) { j.quiet = next })
 	if !due {
 		w.budget.postpone(c)
@@ -167,7 +171,8 @@ func (w *watcher) countWaste(l *look, fresh map[string]store.Entry) {
 func (w *watcher) startOver() {
 	w.Space.Wasted(w.reader.stored)
 	w.reader.reset()
-	w.quiet, w.unread = w.stored, nil
+	w.quiet = w.stored
+	w.unread = nil
 }
 
 // salvage stores the last quiet state of a job that has ended during a save, if the job has left

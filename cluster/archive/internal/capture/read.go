@@ -59,7 +59,10 @@ func (r *reader) close() {
 func (r *reader) reset() {
 	r.pins.Release()
 	clear(r.known)
-	r.pins, r.stored, r.failures, r.unstored = r.store.Pin(), 0, 0, false
+	r.pins = r.store.Pin()
+	r.stored = 0
+	r.failures = 0
+	r.unstored = false
 }
 
 // readChanged stores files that differ from the last version that was read, which earlier returns.
@@ -83,10 +86,12 @@ func (r *reader) readChanged(ctx context.Context, todo []file, earlier func(stri
 			held[f.Path] = opened
 		}
 	}
-	entries, changedGroups := map[string]store.Entry{}, map[string]bool{}
+	entries := map[string]store.Entry{}
+	changedGroups := map[string]bool{}
 	for _, f := range todo {
 		was, existed := earlier(f.Path)
-		e, err := store.Entry{}, error(runs.ErrChanged)
+		e := store.Entry{}
+		err := error(runs.ErrChanged)
 		// A large database is not read again for every change.
 		if !f.Stream || f.grows() || !existed || at.Sub(was.Modified) >= 10*progress.ReadingTime(f.size()) {
 			e, err = r.read(ctx, held[f.Path], f, &was.Content)
@@ -161,7 +166,8 @@ func (r *reader) read(ctx context.Context, opened *runs.Reader, f file, earlier 
 		}
 		defer opened.Close()
 	}
-	size, start := min(opened.Size, f.size()), store.Content{}
+	size := min(opened.Size, f.size())
+	start := store.Content{}
 	grows := earlier != nil && f.grows()
 	if grows {
 		start = *earlier
@@ -180,7 +186,8 @@ func (r *reader) read(ctx context.Context, opened *runs.Reader, f file, earlier 
 		}
 		return context.Cause(ctx)
 	}
-	from, tier := io.NewSectionReader(guarded{section, unchanged}, 0, size), plan.Important
+	from := io.NewSectionReader(guarded{section, unchanged}, 0, size)
+	tier := plan.Important
 	if size < plan.LargeFile || f.Stream {
 		tier = plan.Essential
 	}

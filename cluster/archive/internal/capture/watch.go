@@ -65,14 +65,16 @@ func (a *Archiver) watch(ctx context.Context, run runs.Ref) error {
 	}
 	w := &watcher{Archiver: a, run: run, reader: a.newReader(run), monitor: a.Catalog.Files.Monitor(run), logsAt: time.Now().Add(settle)}
 	defer w.reader.close()
-	w.stored, w.budget.small = snapshot.Best(h.Snapshots, run, snapshot.Quiet), cmp.Or(a.SmallSave, SmallSave)
+	w.stored = snapshot.Best(h.Snapshots, run, snapshot.Quiet)
+	w.budget.small = cmp.Or(a.SmallSave, SmallSave)
 	w.observer = newObserver(a.Catalog.Files, w.stored)
 	a.show(run, func(j *watched) { j.quiet = w.stored })
 	for running := true; running; {
 		pause, err := w.step(ctx)
 		if err != nil && ctx.Err() == nil && !errors.Is(err, fs.ErrNotExist) {
 			a.Logger.Warn("could not take a snapshot", "experiment", run.Experiment, "error", err)
-			w.notBefore, w.unprotected = time.Now().Add(time.Minute), true
+			w.notBefore = time.Now().Add(time.Minute)
+			w.unprotected = true
 		}
 		running = w.sleep(ctx, pause)
 	}
@@ -122,7 +124,9 @@ func Tick(ctx context.Context) error {
 // step looks at the directory once, records its state if that is due, and returns the pause before
 // the next look.
 func (w *watcher) step(ctx context.Context) (time.Duration, error) {
-	walks, streams, begun := w.walks, maps.Clone(w.streams), time.Now()
+	walks := w.walks
+	streams := maps.Clone(w.streams)
+	begun := time.Now()
 	if w.walks = false; walks {
 		w.monitor.Invalidate()
 	}
@@ -144,7 +148,8 @@ func (w *watcher) step(ctx context.Context) (time.Duration, error) {
 	urgent := len(l.saves)+len(l.removed) > 0 || !l.shape.Equal(w.quiet.Shape)
 	w.pending = cmp.Or(w.pending, l.at)
 	if !urgent {
-		w.pending, rest = time.Time{}, max(rest, min(50*cost, time.Second))
+		w.pending = time.Time{}
+		rest = max(rest, min(50*cost, time.Second))
 	}
 	quiet := w.isQuiet(l)
 	w.report(l, quiet)
@@ -187,7 +192,8 @@ func (w *watcher) step(ctx context.Context) (time.Duration, error) {
 // isQuiet reports whether the job is between two saves.
 func (w *watcher) isQuiet(l *look) bool {
 	waited := l.at.Sub(w.pending)
-	overdue, reshaping := waited >= otherFilesWait, l.at.Sub(l.reshaped) < settle
+	overdue := waited >= otherFilesWait
+	reshaping := l.at.Sub(l.reshaped) < settle
 	checkpoint := func(e store.Entry) bool { return w.traits(e.Path).Checkpoint }
 	switch {
 	case slices.ContainsFunc(l.saves, file.heavy):

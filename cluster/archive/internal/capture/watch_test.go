@@ -76,7 +76,8 @@ func TestSlowSaveIsCapturedWhenItIsClosed(t *testing.T) {
 	for _, name := range []string{"e1.pt", "e2.pt"} {
 		withJob(t, func(j *fakeJob) {
 			j.play("e1.pt 5")
-			before, f := j.best(snapshot.Quiet), j.open(name)
+			before := j.best(snapshot.Quiet)
+			f := j.open(name)
 			for i := range 15 {
 				j.write(name, strings.Repeat("x", 100*(i+1)))
 				j.wait(2)

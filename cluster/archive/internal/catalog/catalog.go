@@ -198,11 +198,13 @@ func (c *Catalog) Put(s *snapshot.Snapshot) error {
 	pins := c.Store.Pin()
 	defer pins.Release()
 	s = c.withoutDeleted(s).With()
-	packed, whole := false, true
+	packed := false
+	whole := true
 	for i, e := range s.Entries {
 		dropped := !c.Store.Has(e.Content, pins)
 		s.Entries[i].Dropped = dropped
-		packed, whole = packed || (!dropped && e.Content.Size > 0), whole && !dropped
+		packed = packed || (!dropped && e.Content.Size > 0)
+		whole = whole && !dropped
 	}
 	if slot != slotFinal && !plan.Usable(s, c.Classifier, func(e store.Entry) bool { return !e.Dropped }) {
 		slot += partial

@@ -142,7 +142,8 @@ func (h *Holdings) latest() *Holdings {
 // Check returns where each content is now, and the runs whose directories exist.
 func (h *Holdings) Check(ctx context.Context, contents []store.Content) (holds []plan.Hold, present []runs.Ref) {
 	c := h.catalog
-	trees, status := map[runs.Ref]*rundir.Tree{}, map[runs.Ref]plan.Status{}
+	trees := map[runs.Ref]*rundir.Tree{}
+	status := map[runs.Ref]plan.Status{}
 	for _, run := range h.Own {
 		t, err := c.Files.Current(ctx, run)
 		if err != nil {
@@ -150,7 +151,8 @@ func (h *Holdings) Check(ctx context.Context, contents []store.Content) (holds [
 		} else if !t.Partly {
 			present = append(present, run)
 		}
-		trees[run], status[run] = t, c.Status(run)
+		trees[run] = t
+		status[run] = c.Status(run)
 	}
 	latest := sync.OnceValue(h.latest)
 	holds = make([]plan.Hold, len(contents))

@@ -29,7 +29,8 @@ type group struct {
 // outdate marks the placement of an experiment for another survey. The caller holds mu.
 func (c *Catalog) outdate(experiment uint64) {
 	p := c.placed[experiment]
-	p.changes, p.current = p.changes+1, false
+	p.changes = p.changes + 1
+	p.current = false
 	c.placed[experiment] = p
 }
 

@@ -19,7 +19,8 @@ func placedCatalog(n uint64) *Catalog {
 
 func TestOnlyOnCountsOnlySafeMachines(t *testing.T) {
 	for safe, want := range map[string]int64{"a b c": 1000, "b": 2000, "c": 1020, "": 2020} {
-		machines, got := map[string]bool{}, int64(0)
+		machines := map[string]bool{}
+		got := int64(0)
 		for node := range strings.FieldsSeq(safe) {
 			machines[node] = true
 		}

@@ -79,7 +79,8 @@ func (sp *Space) Measure() (excess plan.Room, prune bool) {
 func (sp *Space) Exhausted(tier plan.Tier, until time.Time) {
 	sp.mu.Lock()
 	defer sp.mu.Unlock()
-	sp.exhausted[tier], sp.measured = until, time.Time{}
+	sp.exhausted[tier] = until
+	sp.measured = time.Time{}
 }
 
 // unusedBytes returns how many more bytes of a tier fit without evicting anything from the archive.
@@ -106,7 +107,8 @@ func (sp *Space) measure() {
 		c.Logger.Warn("could not measure the archive's disk usage", "error", err)
 		return
 	}
-	sp.measured, sp.used = time.Now(), used+c.tailBytes()
+	sp.measured = time.Now()
+	sp.used = used + c.tailBytes()
 	packed := plan.Room{plan.Important: used} // an estimate, while there is plenty of room
 	if sp.unusedBytes(plan.Extra) < 3*sp.used {
 		packed = plan.Room{}
@@ -127,7 +129,8 @@ func (sp *Space) measure() {
 		if time.Now().After(sp.exhausted[tier]) {
 			evictable[tier] = min(lower, sp.used)
 		}
-		sp.room[tier], lower = min(room+evictable[tier], sp.Budget.Room(diskbudget.Run)), lower+packed[tier]
+		sp.room[tier] = min(room+evictable[tier], sp.Budget.Room(diskbudget.Run))
+		lower = lower + packed[tier]
 	}
 	sp.excess[plan.Extra] = max(sp.excess[plan.Bulk], min(sp.excess[plan.Extra], packed[plan.Extra]))
 	sp.Budget.Offer(diskbudget.Spare, evictable[plan.Bulk])

@@ -140,8 +140,10 @@ const (
 // Run syncs and scrubs the store until ctx ends. Content that turns out to be missing or damaged is
 // released, which makes other machines send it again.
 func (c *Catalog) Run(ctx context.Context) error {
-	pack, scrubbed := uint32(0), time.Time{}
-	lost, suspect := int64(0), c.Store.Cut()
+	pack := uint32(0)
+	scrubbed := time.Time{}
+	lost := int64(0)
+	suspect := c.Store.Cut()
 	for pause := time.Duration(0); c.Passes.Sleep(ctx, passes.ArchiveScrub, pause) == nil; pause = syncEvery {
 		err := c.Store.Sync()
 		if time.Since(scrubbed) >= scrubEvery {
@@ -149,10 +151,13 @@ func (c *Catalog) Run(ctx context.Context) error {
 			if serr != nil {
 				next = pack + 1
 			}
-			pack, scrubbed, err = next, time.Now(), errors.Join(err, serr)
+			pack = next
+			scrubbed = time.Now()
+			err = errors.Join(err, serr)
 		}
 		if now := c.Store.Lost(); suspect || now != lost {
-			lost, suspect = now, false
+			lost = now
+			suspect = false
 			for _, experiment := range c.Experiments() {
 				if ctx.Err() == nil {
 					err = errors.Join(err, c.Update(experiment, nil, nil))

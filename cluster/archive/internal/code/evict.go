@@ -37,7 +37,8 @@ func (ts *Trees) Evict() (evicted int, err error) {
 	needed, complete := ts.Needed()
 	for _, d := range trees {
 		if info, serr := os.Stat(ts.treePath(d)); serr == nil && complete && !needed[d] && time.Since(info.ModTime()) >= unusedTreeGrace {
-			evicted, err = evicted+1, errors.Join(err, ts.Delete(d))
+			evicted = evicted + 1
+			err = errors.Join(err, ts.Delete(d))
 		}
 	}
 	return evicted, err

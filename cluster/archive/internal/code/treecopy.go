@@ -34,7 +34,8 @@ func (ts *Trees) Repair(ctx context.Context, node string, present []string) erro
 	if err != nil || len(trees) == 0 {
 		return err
 	}
-	q, copies := peer.Request{Ask: peer.AskHas}, min(ts.Topo.Copies(), len(present))
+	q := peer.Request{Ask: peer.AskHas}
+	copies := min(ts.Topo.Copies(), len(present))
 	needed := func(store.Digest) bool { return true }
 	if ts.Needed != nil {
 		code, _ := ts.Needed()

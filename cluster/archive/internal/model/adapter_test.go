@@ -55,7 +55,8 @@ func (l *lab) options(m *machine) archive.Options {
 func jobOf(a *attempt) archive.Job {
 	job := archive.Job{State: stateOf(a)}
 	if job.State != archive.JobRunning && job.State != archive.JobLost {
-		job.Started, job.Ended = a.started, a.ended
+		job.Started = a.started
+		job.Ended = a.ended
 	}
 	return job
 }

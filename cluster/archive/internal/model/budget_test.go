@@ -63,7 +63,8 @@ func (l *lab) sharedDisks() {
 	for range 2 {
 		l.add(l.mount(l.newDisk()), ample)
 	}
-	a, keeper := l.open(), l.machines[1]
+	a := l.open()
+	keeper := l.machines[1]
 	l.put(a, model, newFile(l.content(4*largeFile)))
 	l.end(a, succeeded)
 	l.settle()

@@ -48,7 +48,8 @@ func marksIn(data []byte) (marks []mark) {
 		if i < 0 || len(data)-i < len(mark{}) {
 			return marks
 		}
-		marks, data = append(marks, mark(data[i:])), data[i+len(mark{}):]
+		marks = append(marks, mark(data[i:]))
+		data = data[i+len(mark{}):]
 	}
 }
 

@@ -83,7 +83,8 @@ func (l *lab) shrink() {
 	chosen := filter(l.online(), func(*machine) bool { return all || l.oneIn(2) })
 	for _, m := range chosen {
 		m.stop()
-		before[m], m.size = m.disk.stored, l.smallSize()
+		before[m] = m.disk.stored
+		m.size = l.smallSize()
 		l.logf("%s restarts with an archive of %d KiB", m.id, m.size>>10)
 		l.degrade(m)
 	}

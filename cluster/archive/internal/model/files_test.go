@@ -66,7 +66,8 @@ func (l *lab) list(from *machine, a *attempt) (all runs.Page, err error) {
 	for {
 		page, err := from.archive.List(l.t.Context(), a.run, all.Next, 8)
 		all.Files, all.Missing = append(all.Files, page.Files...), append(all.Missing, page.Missing...)
-		all.Lost, all.Next = all.Lost || page.Lost, page.Next
+		all.Lost = all.Lost || page.Lost
+		all.Next = page.Next
 		if err != nil || page.Next == "" {
 			return all, err
 		}
@@ -96,7 +97,9 @@ func (l *lab) due(a *attempt, name string) bool {
 
 // checkFiles checks that each file of an ended run is readable, or else is reported as missing.
 func (l *lab) checkFiles(a *attempt) {
-	from, known, results := l.reader(), l.finalKnown(a), a.results()
+	from := l.reader()
+	known := l.finalKnown(a)
+	results := a.results()
 	errs := map[string]error{}
 	for name, f := range results.regular() {
 		data, err := l.read(from, a, name)

@@ -11,10 +11,12 @@ import (
 // handOver does what a leaving node does, and reports whether the machines that stay are said to
 // have one copy of everything, or two.
 func (l *lab) handOver(m *machine, second bool) bool {
-	r, ctx := m.archive.Redundancy(), l.t.Context()
+	r := m.archive.Redundancy()
+	ctx := l.t.Context()
 	for range 10 {
 		r.Check(ctx, r.Unchecked())
-		staying, unchecked := r.Staying(ctx), r.Unchecked()
+		staying := r.Staying(ctx)
+		unchecked := r.Unchecked()
 		only := r.OnlyOn(m.id, staying)
 		for node := range staying {
 			if others := maps.Clone(staying); second {

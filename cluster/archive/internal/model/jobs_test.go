@@ -122,7 +122,9 @@ func (l *lab) end(a *attempt, how outcome) {
 	}
 	l.must(a.publisher().DropEnded(how == succeeded, a.dir()))
 	l.update(func() {
-		a.outcome, a.ended, a.experiment.finished = how, time.Now(), how == succeeded
+		a.outcome = how
+		a.ended = time.Now()
+		a.experiment.finished = how == succeeded
 		l.recordEnd(a)
 	})
 	synctest.Wait()

@@ -170,7 +170,9 @@ func (l *lab) prepare(m *machine) (run func()) {
 	ln := &listener{conns: make(chan net.Conn), closed: make(chan struct{})}
 	ctx, cancel := context.WithCancel(l.t.Context())
 	done := make(chan error, 1)
-	m.archive, m.started, l.lastStart = a, time.Now(), time.Now()
+	m.archive = a
+	m.started = time.Now()
+	l.lastStart = time.Now()
 	l.strained = l.strained || !m.roomy()
 	m.stop = func() {
 		l.update(func() { m.listener = nil })

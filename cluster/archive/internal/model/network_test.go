@@ -99,7 +99,10 @@ func (c *conn) Write(p []byte) (n int, err error) {
 }
 
 func (c *conn) Close() error {
-	c.in.update(func() { c.in.closed, c.in.packets = true, nil })
+	c.in.update(func() {
+		c.in.closed = true
+		c.in.packets = nil
+	})
 	c.out.update(func() { c.out.closed = true })
 	return nil
 }

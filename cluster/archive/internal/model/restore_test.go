@@ -29,7 +29,8 @@ func (l *lab) restore(m *machine, a *attempt, into string) (got tree, complete b
 		l.must(os.RemoveAll(into))
 		return tree{}, false
 	}
-	got, r := l.readTree(into), reportOf(restored)
+	got = l.readTree(into)
+	r := reportOf(restored)
 	class := l.judgeState(a, got, r, due)
 	if class == "" {
 		class = l.judgeReport(a, got, r, due)
@@ -59,7 +60,8 @@ func (l *lab) judgeState(a *attempt, got tree, r report, due bool) string {
 			return "3: a restored file has content that it never had"
 		}
 	}
-	at, final := a.stateOf(got), len(a.states)-1
+	at := a.stateOf(got)
+	final := len(a.states) - 1
 	isAtHome := l.home(a) != nil && !a.degraded
 	hasQuiet := a.quiet >= 0 && (isAtHome || (due && !l.strained))
 	mustBeFinal := due && !a.last().torn && !a.ambiguous

@@ -34,7 +34,8 @@ func (l *lab) rot() {
 // rotFile changes one byte but no time, as a disk does. tmpfs does not notice a write to a mapped
 // page that was read before.
 func (l *lab) rotFile(a *attempt, name string) {
-	f, path := a.last().tree[name], a.path(name)
+	f := a.last().tree[name]
+	path := a.path(name)
 	a.rotten[name] = changeTime(path)
 	l.excuse(l.home(a), false)
 	file, err := os.OpenFile(path, os.O_RDWR, 0)

@@ -65,12 +65,14 @@ func (l *lab) recordEnd(a *attempt) {
 	finish := &fsm.Finish{Token: a.token, Node: stateNode, Class: fsm.ClassUserError, ExitCode: new(1)}
 	switch {
 	case a.outcome == succeeded:
-		finish.Class, finish.ExitCode = fsm.ClassCompleted, new(0)
+		finish.Class = fsm.ClassCompleted
+		finish.ExitCode = new(0)
 	case a.outcome != paused:
 	case l.try(&fsm.RequestPause{Token: a.token, Experiment: waiting}).Refused():
 		a.outcome = killed // a job that has started over is not paused again
 	default:
-		finish.Class, finish.ExitCode = fsm.ClassPaused, nil
+		finish.Class = fsm.ClassPaused
+		finish.ExitCode = nil
 	}
 	l.apply(finish)
 	if id := a.experiment.stateID; l.state.View().Experiment(id).Status == fsm.Failed {

@@ -92,7 +92,8 @@ func (l *lab) beginSave(a *attempt, name string, data []byte) {
 }
 
 func (l *lab) saveInPlace(a *attempt) {
-	name, data := pick(l, model, "best.pt", "embeddings.dat"), l.weights().data
+	name := pick(l, model, "best.pt", "embeddings.dat")
+	data := l.weights().data
 	if l.oneIn(3) {
 		l.beginSave(a, name, data)
 		l.advanceUpTo(2 * time.Second)
@@ -102,7 +103,8 @@ func (l *lab) saveInPlace(a *attempt) {
 }
 
 func (l *lab) replace(a *attempt, name string) {
-	f, temporary := l.weights(), name+".tmp"
+	f := l.weights()
+	temporary := name + ".tmp"
 	l.put(a, temporary, f)
 	l.midSave(a)
 	l.logf("%v renames it to %s (state %d)", a, name, len(a.states))
@@ -206,9 +208,11 @@ func (l *lab) holdOpen(a *attempt) {
 // link points a symbolic link at a file, or creates an empty directory if there is no file.
 func (l *lab) link(a *attempt) {
 	target := l.existing(a)
-	name, f := "newest", &file{mode: fs.ModeSymlink, data: []byte(target)}
+	name := "newest"
+	f := &file{mode: fs.ModeSymlink, data: []byte(target)}
 	if target == "" {
-		name, f.mode = "samples", fs.ModeDir
+		name = "samples"
+		f.mode = fs.ModeDir
 		l.must(os.MkdirAll(a.path(name), 0o755))
 	} else {
 		l.must(os.RemoveAll(a.path(name)))

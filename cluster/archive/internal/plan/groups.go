@@ -24,7 +24,8 @@ func Groups(in Input, known []runs.Ref, absent []string) (groups []Group) {
 		slices.Sort(holders)
 		i := slices.IndexFunc(groups, func(g Group) bool { return slices.Equal(g.Holders, holders) })
 		if i < 0 {
-			i, groups = len(groups), append(groups, Group{Holders: holders})
+			i = len(groups)
+			groups = append(groups, Group{Holders: holders})
 		}
 		groups[i].Bytes += bytes
 		groups[i].Files += files

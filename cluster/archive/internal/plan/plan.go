@@ -87,7 +87,8 @@ func Decide(in Input) Plan {
 		}
 	}
 	if p.self.Leaving { // the first copy of everything comes before second ones
-		p.Copies, p.LiveCopies = 1, 0
+		p.Copies = 1
+		p.LiveCopies = 0
 		if in.SecondCopies {
 			p.Copies = redundant
 		}
@@ -273,7 +274,8 @@ func (p *planner) orderSends(current []*snapshot.Snapshot) {
 
 // drop returns the places in which Self need not keep an item.
 func (p *planner) drop(it *item, targets []*Machine) Drop {
-	hold, evicting := p.self.Holds[it.Content], p.Evict.Bytes > 0
+	hold := p.self.Holds[it.Content]
+	evicting := p.Evict.Bytes > 0
 	sacrifice := evicting && it.tier < p.Evict.Below
 	removable := hold & (Packed | Spare)
 	// The store protects content from the job that has it or will inherit it.
@@ -314,7 +316,8 @@ func (p *planner) verifiers(it *item, among []*Machine) (ids []string) {
 // retire removes replaced snapshots and dispensable content. A needed run keeps its older
 // snapshots while the newer ones depend on a single other machine.
 func (p *planner) retire(current []*snapshot.Snapshot, items []*item) {
-	handled, fragile := map[store.Content]bool{}, false
+	handled := map[store.Content]bool{}
+	fragile := false
 	for _, it := range items {
 		handled[it.Content] = true
 		if it.needed && it.tier >= Important && p.self.Holds[it.Content]&(Packed|Original) == 0 {

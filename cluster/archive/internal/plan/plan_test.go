@@ -36,7 +36,8 @@ func ended(self string, holds []Hold, entries ...store.Entry) *Input {
 
 // add makes a snapshot known to all machines.
 func (in *Input) add(s *snapshot.Snapshot) {
-	in.Snapshots, in.Runs[s.Run] = append(in.Snapshots, s), Status{}
+	in.Snapshots = append(in.Snapshots, s)
+	in.Runs[s.Run] = Status{}
 	for _, m := range in.Machines {
 		m.Knows = append(m.Knows, s.ID())
 	}
@@ -80,7 +81,10 @@ func TestDecide(t *testing.T) {
 	needed := func(in *Input) { in.Runs[in.Snapshots[0].Run] = Status{Needed: true} }
 	old := func(id string) func(*Input) { return func(in *Input) { in.Machine(id).Old = true } }
 	quiet := func(in *Input) { in.add(&snapshot.Snapshot{Run: in.Snapshots[0].Run, Rev: 1, At: time.Unix(1, 0)}) }
-	torn := func(in *Input) { in.Snapshots[0].Verdict, in.Snapshots[0].Evidence.Cause = nil, runs.CauseOpen }
+	torn := func(in *Input) {
+		in.Snapshots[0].Verdict = nil
+		in.Snapshots[0].Evidence.Cause = runs.CauseOpen
+	}
 	running := func(in *Input) {
 		run := in.Snapshots[0].Run
 		in.Snapshots = nil
@@ -88,8 +92,10 @@ func TestDecide(t *testing.T) {
 	}
 	handOn := func(next snapshot.Snapshot) func(*Input) {
 		return func(in *Input) {
-			next.Run, next.Rev = runs.Ref{Experiment: 1, Attempt: 2, Node: "b"}, 1
-			in.Snapshots[0].HandedOn, in.Snapshots[0].Successor = []string{model.Path}, next.Run
+			next.Run = runs.Ref{Experiment: 1, Attempt: 2, Node: "b"}
+			next.Rev = 1
+			in.Snapshots[0].HandedOn = []string{model.Path}
+			in.Snapshots[0].Successor = next.Run
 			in.add(&next)
 		}
 	}
@@ -190,7 +196,8 @@ func TestDecideByTier(t *testing.T) {
 		{Status{Important: true}, Eviction{1 << 30, Essential}, 3},
 	} {
 		in := ended("b", []Hold{Original, Packed}, entries...)
-		in.Runs[in.Snapshots[0].Run], in.Evict = c.status, c.evict
+		in.Runs[in.Snapshots[0].Run] = c.status
+		in.Evict = c.evict
 		if drops := Decide(*in).Drops; !slices.EqualFunc(drops, entries[:c.want], func(d Drop, e store.Entry) bool { return d.Content == e.Content }) {
 			t.Errorf("%+v: dropped %v", c, drops)
 		}

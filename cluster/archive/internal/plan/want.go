@@ -69,7 +69,8 @@ func Grade(s *snapshot.Snapshot, classifier runs.Classifier) []Tier {
 		case t.Media:
 			grades[i] = Resumable
 		case !t.Text && !t.Stream:
-			grades[i], large = Resumable, append(large, i)
+			grades[i] = Resumable
+			large = append(large, i)
 		}
 	}
 	slices.SortFunc(large, func(a, b int) int { return s.Entries[b].Modified.Compare(s.Entries[a].Modified) })
@@ -78,7 +79,8 @@ func Grade(s *snapshot.Snapshot, classifier runs.Classifier) []Tier {
 		if next.Modified.Sub(s.Entries[i].Modified) > BurstGap+WritingTime(next.Content.Size) {
 			break
 		}
-		grades[i], next = Important, s.Entries[i]
+		grades[i] = Important
+		next = s.Entries[i]
 	}
 	return grades
 }
@@ -148,7 +150,8 @@ func (in Input) dispensable(s *snapshot.Snapshot, e store.Entry) bool {
 func (in Input) wanted() (current []*snapshot.Snapshot, items []*item) {
 	byContent := map[store.Content]*item{}
 	for _, run := range slices.SortedFunc(maps.Keys(in.Runs), newestFirst) {
-		status, list := in.Runs[run], in.current(run)
+		status := in.Runs[run]
+		list := in.current(run)
 		current = append(current, list...)
 		for _, s := range list {
 			for i, grade := range Grade(s, in.Classifier) {
@@ -159,13 +162,15 @@ func (in Input) wanted() (current []*snapshot.Snapshot, items []*item) {
 				it := byContent[e.Content]
 				if it == nil {
 					it = &item{Content: e.Content, modified: e.Modified, of: s}
-					byContent[e.Content], items = it, append(items, it)
+					byContent[e.Content] = it
+					items = append(items, it)
 				}
 				if s.Ended {
 					it.left = cmp.Or(it.left, s)
 				}
 				it.tier = max(it.tier, status.Tier(grade))
-				it.live, it.needed = it.live || !list[0].Ended, it.needed || status.Needed
+				it.live = it.live || !list[0].Ended
+				it.needed = it.needed || status.Needed
 			}
 		}
 	}

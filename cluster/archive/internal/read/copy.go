@@ -100,7 +100,8 @@ func (lr *Local) listCopy(ctx context.Context, run runs.Ref) (peer.Response, err
 	l := peer.Listing{Source: lr.Topo.Self, Omitted: k.best.Omitted, Environments: slices.Sorted(maps.Keys(k.best.Shape.Environments))}
 	l.Symlinks = k.best.Shape.Links
 	l.Modes = map[string]fs.FileMode{}
-	all, here := map[string]runs.File{}, map[string]bool{}
+	all := map[string]runs.File{}
+	here := map[string]bool{}
 	for i, e := range entries {
 		if k.best.Replaced(e, k.Snapshots) {
 			l.Replaced = append(l.Replaced, e.Path)
@@ -116,7 +117,8 @@ func (lr *Local) listCopy(ctx context.Context, run runs.Ref) (peer.Response, err
 	}
 	err = lr.Catalog.EachTail(run, func(t *catalog.Tail) error {
 		if f := (runs.File{Path: t.Path, Size: t.Size(), Modified: t.Modified}); (!here[f.Path] && !k.best.Checked()) || preferTail(f, all[f.Path]) {
-			all[f.Path], here[f.Path] = f, true
+			all[f.Path] = f
+			here[f.Path] = true
 		}
 		return nil
 	})

@@ -16,7 +16,8 @@ func (rd *Reader) Resolve(ctx context.Context, run runs.Ref, name string) (strin
 	if !store.ValidPath(name) {
 		return "", fmt.Errorf("resolve %.200q: %w", name, fs.ErrInvalid)
 	}
-	resolved, refused := name, error(nil)
+	resolved := name
+	refused := error(nil)
 	err := rd.Topo.Ask(ctx, run, func(node string) (enough bool, err error) {
 		var reply peer.Response
 		if node == rd.Topo.Self {

@@ -44,7 +44,8 @@ func (rd *Reader) Merged(ctx context.Context, run runs.Ref) (Merged, error) {
 // merge asks one machine after the other, until one has the run's directory or a whole final copy.
 func (rd *Reader) merge(ctx context.Context, q peer.Request) (Merged, error) {
 	var best peer.Response
-	responded, found := map[string]bool{}, map[string][]runs.File{}
+	responded := map[string]bool{}
+	found := map[string][]runs.File{}
 	err := rd.Topo.Ask(ctx, q.Run, func(node string) (bool, error) {
 		reply, err := rd.listAt(ctx, node, q)
 		if err == nil || errors.Is(err, fs.ErrNotExist) {

@@ -145,7 +145,8 @@ func (rd *Reader) part(ctx context.Context, run runs.Ref, path string, part runs
 	if rd.Topo.Deleted(run) {
 		return Piece{}, peer.ErrDeleted
 	}
-	p, err := Piece{}, peer.ErrAway
+	p := Piece{}
+	err := peer.ErrAway
 	if rd.Topo.Asked(run) {
 		p, err = rd.readAt(ctx, run.Node, peer.Request{Ask: peer.AskRead, Run: run, Path: path, From: part.From, Most: part.Most, Wait: part.Wait, Version: firstVersion})
 	}

@@ -72,7 +72,8 @@ func decodePiece(path string, data []byte) (Piece, error) {
 			return Piece{}, store.ErrDamaged
 		}
 		n := int(p.data[0])
-		p.version, p.data = string(p.data[1:1+n]), p.data[1+n:]
+		p.version = string(p.data[1 : 1+n])
+		p.data = p.data[1+n:]
 	}
 	return p, nil
 }
@@ -119,7 +120,9 @@ func (rd *Reader) OpenAt(ctx context.Context, node string, run runs.Ref, path st
 	if err != nil {
 		return nil, err
 	}
-	r.size, r.version, r.ahead = p.Size, p.version, p.data
+	r.size = p.Size
+	r.version = p.version
+	r.ahead = p.data
 	return &runs.Reader{File: p.File, Version: p.version, Content: remoteSection{io.NewSectionReader(r, 0, r.size)}}, nil
 }
 
@@ -170,7 +173,8 @@ func (r *remote) ReadAt(p []byte, at int64) (done int, err error) {
 			if err != nil {
 				return done, err
 			}
-			r.ahead, r.from = part.data, at
+			r.ahead = part.data
+			r.from = at
 		}
 		n := copy(p[done:], r.ahead[at-r.from:])
 		done += n

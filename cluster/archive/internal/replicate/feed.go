@@ -41,7 +41,8 @@ func (f *feeder) update(ctx context.Context, running []runs.Ref, work *sync.Wait
 		return
 	}
 	f.updated = time.Now()
-	started, wanted := map[runs.Ref]time.Time{}, map[string][]runs.Ref{}
+	started := map[runs.Ref]time.Time{}
+	wanted := map[string][]runs.Ref{}
 	for _, run := range running {
 		started[run] = cmp.Or(f.started[run], time.Now())
 		if time.Since(started[run]) >= f.patience/900 {
@@ -52,7 +53,8 @@ func (f *feeder) update(ctx context.Context, running []runs.Ref, work *sync.Wait
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.started, f.wanted = started, wanted
+	f.started = started
+	f.wanted = wanted
 	for node := range wanted {
 		if _, active := f.active.LoadOrStore(node, true); active {
 			continue
@@ -124,7 +126,8 @@ func (f *feeder) feedFile(ctx context.Context, l *peer.Link, run runs.Ref, name 
 		return nil
 	}
 	defer r.Close()
-	theirs, from := has.marks[name], int64(0)
+	theirs := has.marks[name]
+	from := int64(0)
 	// An output stays empty if the job prints to a file, and must not seem lost with its machine.
 	isNeedless := r.Size+theirs.Size == 0 && name != runs.Output
 	if r.Version == has.versions[name] || isNeedless {
@@ -156,7 +159,8 @@ func (f *feeder) feedFile(ctx context.Context, l *peer.Link, run runs.Ref, name 
 		}
 		from += int64(len(piece))
 	}
-	has.marks[name], has.versions[name] = next, r.Version
+	has.marks[name] = next
+	has.versions[name] = r.Version
 	delete(has.unchanged, name)
 	_, err = l.Ask(peer.Request{Ask: peer.AskTailed})
 	return err

@@ -223,7 +223,10 @@ func (rc *Reconciler) adopt(ctx context.Context, run runs.Ref, known []*snapshot
 		return nil
 	}
 	s = s.With(tails...)
-	s.Rev, s.Ended, s.At, s.Verdict = s.Rev+1, true, cmp.Or(s.At, time.Now()), nil
+	s.Rev = s.Rev + 1
+	s.Ended = true
+	s.At = cmp.Or(s.At, time.Now())
+	s.Verdict = nil
 	for _, tail := range tails {
 		s.Rev += tail.Content.Size // the machine with the longest logs prevails
 	}

@@ -31,7 +31,9 @@ type settled struct {
 
 // repair restores the number of copies after machines join, leave or lose data.
 func (s *Service) repair(ctx context.Context) error {
-	done, turn, skip := map[uint64]settled{}, 0, 0
+	done := map[uint64]settled{}
+	turn := 0
+	skip := 0
 	var machines string
 	var rounds int
 	for pause := time.Duration(0); s.Passes.Sleep(ctx, passes.ArchiveRepair, pause) == nil; pause = s.Patience / 60 {
@@ -45,7 +47,8 @@ func (s *Service) repair(ctx context.Context) error {
 			s.register(run)
 		}
 		experiments := s.Catalog.Experiments()
-		machines, skip = fmt.Sprint(present, awake), min(len(experiments)/experimentsPerRound, mostSkipped)
+		machines = fmt.Sprint(present, awake)
+		skip = min(len(experiments)/experimentsPerRound, mostSkipped)
 		rounds++
 		if rounds%spotCheckRounds == 0 {
 			for range min(spotChecks, len(experiments)) {

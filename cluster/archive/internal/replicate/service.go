@@ -42,7 +42,8 @@ func (s *Service) Run(ctx context.Context) error {
 func (s *Service) follow(ctx context.Context) error {
 	var work sync.WaitGroup
 	defer work.Wait()
-	cluster, feed := s.Topo.Cluster, &feeder{Reconciler: s.Reconciler, patience: s.Patience}
+	cluster := s.Topo.Cluster
+	feed := &feeder{Reconciler: s.Reconciler, patience: s.Patience}
 	seen := uint64(0)
 	defer func() { // the machine may come back under another ID
 		ended, _ := cluster.Made(seen)
@@ -52,7 +53,8 @@ func (s *Service) follow(ctx context.Context) error {
 	}()
 	// The pause also comes after a change: the start of a run is more urgent than its copies.
 	for ; ctx.Err() == nil; _ = capture.Tick(ctx) {
-		changed, running := cluster.Changed(), cluster.Running()
+		changed := cluster.Changed()
+		running := cluster.Running()
 		for _, run := range running {
 			s.Archiver.Watch(ctx, run, &work)
 		}

@@ -260,10 +260,12 @@ func (c *choice) write(ctx context.Context, s *snapshot.Snapshot, partial bool) 
 	}
 	for _, f := range files {
 		if f.truncated {
-			res.HeldBack, res.Evidence = append(res.HeldBack, f.Path), runs.Evidence{Cause: runs.CauseTruncated, Path: f.Path}
+			res.HeldBack = append(res.HeldBack, f.Path)
+			res.Evidence = runs.Evidence{Cause: runs.CauseTruncated, Path: f.Path}
 			continue
 		}
-		res.Files, res.Bytes = res.Files+1, res.Bytes+f.Content.Size
+		res.Files = res.Files + 1
+		res.Bytes = res.Bytes + f.Content.Size
 		if f.Modified.After(res.AsOf) {
 			res.AsOf = f.Modified
 		}
@@ -279,7 +281,8 @@ func (c *choice) write(ctx context.Context, s *snapshot.Snapshot, partial bool) 
 	if !whole {
 		res.Broken = append(res.Broken, res.HeldBack...)
 	}
-	res.Final, res.Complete = s.Ended, whole && len(res.Missing)+len(res.Skipped) == 0
+	res.Final = s.Ended
+	res.Complete = whole && len(res.Missing)+len(res.Skipped) == 0
 	res.Intact = res.Final && res.Complete && len(res.HeldBack) == 0 && c.Catalog.Owns(c.run) && c.Reader.Local.Intact(ctx, c.run)
 	return res, nil
 }

@@ -38,7 +38,8 @@ func createShape(root *os.Root, s snapshot.Shape) error {
 		}
 	}
 	for name, d := range s.Dirs {
-		name, modified := runs.UnescapePath(name), time.Unix(0, d.Modified)
+		name := runs.UnescapePath(name)
+		modified := time.Unix(0, d.Modified)
 		// The owner must be able to move and delete the copy.
 		if err := errors.Join(root.Chmod(name, d.Mode.Perm()|0o700), root.Chtimes(name, modified, modified)); err != nil {
 			return err

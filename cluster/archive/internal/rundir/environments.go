@@ -154,7 +154,8 @@ func (es *environments) walk(ctx context.Context, n *notices) (*Tree, error) {
 		}
 	}
 	if len(es.whole) > known && known < maxOmitted {
-		es.found, es.size = nil, 0
+		es.found = nil
+		es.size = 0
 		return es.walk(ctx, n)
 	}
 	used := map[string]bool{}
@@ -225,7 +226,8 @@ func (p *packageRecords) of(d *Dir, e *environment, record string) []uint64 {
 	slices.Sort(hashes)
 	hashes = slices.Compact(hashes)
 	if p.parsed == nil || p.size > maxInstalled {
-		p.parsed, p.size = map[recordKey][]uint64{}, 0
+		p.parsed = map[recordKey][]uint64{}
+		p.size = 0
 	}
 	p.parsed[key] = hashes
 	p.size += len(hashes) + len(record)

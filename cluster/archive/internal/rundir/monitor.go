@@ -53,7 +53,9 @@ func (m *Monitor) Close() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	go m.notices.close() // the kernel takes milliseconds for it
-	m.closed, m.notices, m.tree = true, nil, nil
+	m.closed = true
+	m.notices = nil
+	m.tree = nil
 }
 
 // Invalidate makes the next listing a full walk.
@@ -98,7 +100,8 @@ func (m *Monitor) list(ctx context.Context) (t *Tree, err error) {
 	}
 	// The output grows all the time, and would make every listing a new one.
 	records = slices.DeleteFunc(records, func(f File) bool { return f.Path == runs.Output || f.Path == runs.OutputTimes })
-	changed, begun := map[string]bool{}, time.Now()
+	changed := map[string]bool{}
+	begun := time.Now()
 	if complete := m.notices.take(changed); complete && m.tree != nil && begun.Before(m.walkAt) {
 		if t, err = m.update(ctx, changed); err != nil {
 			return nil, err
@@ -121,7 +124,8 @@ func (m *Monitor) list(ctx context.Context) (t *Tree, err error) {
 
 // update returns the listing after changes at some paths, or nil if those need a full walk.
 func (m *Monitor) update(ctx context.Context, changed map[string]bool) (*Tree, error) {
-	old, begun := m.tree, time.Now()
+	old := m.tree
+	begun := time.Now()
 	pollsLayers := !begun.Before(m.layersAt)
 	if len(changed) == 0 && !pollsLayers {
 		return old, nil
@@ -136,7 +140,8 @@ func (m *Monitor) update(ctx context.Context, changed map[string]bool) (*Tree, e
 		for _, name := range slices.Concat(m.layers, now) {
 			changed[runs.EscapePath(name)] = true
 		}
-		m.layers, m.layersAt = now, begun.Add(time.Second)
+		m.layers = now
+		m.layersAt = begun.Add(time.Second)
 	}
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(changed)), func(name string) bool { return within(changed, path.Dir(name)) })
 	if len(names) == 0 {
@@ -152,7 +157,8 @@ func (m *Monitor) update(ctx context.Context, changed map[string]bool) (*Tree, e
 	}
 	m.files.classify(part.Files, old.Inputs)
 	next := *old
-	next.Files, next.Shape.Dirs = old.replaceFiles(names, part.Files), replaceDirs(old.Shape.Dirs, changed, part.Shape.Dirs)
+	next.Files = old.replaceFiles(names, part.Files)
+	next.Shape.Dirs = replaceDirs(old.Shape.Dirs, changed, part.Shape.Dirs)
 	if len(next.Files) >= maxFiles || len(old.Files) >= maxFiles || m.files.inputs.of(d) != old.Inputs {
 		return nil, nil
 	}
@@ -160,7 +166,8 @@ func (m *Monitor) update(ctx context.Context, changed map[string]bool) (*Tree, e
 		next.Deleted = old.Inputs.Deleted(next.mayHave, next.Shape.Readlink)
 	}
 	if pollsLayers && len(m.layers) > 0 {
-		next.Shape.Layers, m.layersAt = d.describeLayers(), begun.Add(layersShare*time.Since(begun))
+		next.Shape.Layers = d.describeLayers()
+		m.layersAt = begun.Add(layersShare * time.Since(begun))
 	}
 	return &next, nil
 }
@@ -226,9 +233,11 @@ func (t *Tree) replaceFiles(names []string, files []File) []File {
 			if i == len(kept.Files) {
 				break
 			}
-			merged, kept.Files = append(append(merged, kept.Files[:i]...), files[0]), kept.Files[i:]
+			merged = append(append(merged, kept.Files[:i]...), files[0])
+			kept.Files = kept.Files[i:]
 		}
-		merged, from = append(merged, kept.Files...), s[1]
+		merged = append(merged, kept.Files...)
+		from = s[1]
 	}
 	return append(merged, files...)
 }

@@ -60,7 +60,9 @@ func (r *monitoredRun) pages(files *Files) (all runs.Page) {
 	for {
 		page, err := files.Page(r.t.Context(), r.run, all.Next, 3)
 		must(r.t, err)
-		all.Files, all.Links, all.Omitted = append(all.Files, page.Files...), append(all.Links, page.Links...), all.Omitted+page.Omitted
+		all.Files = append(all.Files, page.Files...)
+		all.Links = append(all.Links, page.Links...)
+		all.Omitted = all.Omitted + page.Omitted
 		maps.Copy(all.Symlinks, page.Symlinks)
 		if all.Next = page.Next; all.Next == "" {
 			return all
@@ -86,7 +88,8 @@ func (r *monitoredRun) wantSameAsWalk() {
 
 func TestMonitorAgreesWithAWalk(t *testing.T) {
 	for seed := range uint64(30) {
-		r, random := newMonitoredRun(t), rand.New(rand.NewPCG(seed, 0))
+		r := newMonitoredRun(t)
+		random := rand.New(rand.NewPCG(seed, 0))
 		parts := []string{"a", "a.b", "a0", "b", "\xff", "lib", "pyvenv.cfg"}[:5+2*(seed%2)]
 		path := func() string {
 			name := r.dir

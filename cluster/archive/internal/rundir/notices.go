@@ -91,7 +91,8 @@ func (n *notices) take(changed map[string]bool) (complete bool) {
 			return complete && errors.Is(err, unix.EAGAIN)
 		}
 		for events := n.buf[:size]; len(events) > 0; {
-			wd, mask := int32(binary.NativeEndian.Uint32(events)), binary.NativeEndian.Uint32(events[4:])
+			wd := int32(binary.NativeEndian.Uint32(events))
+			mask := binary.NativeEndian.Uint32(events[4:])
 			end := unix.SizeofInotifyEvent + binary.NativeEndian.Uint32(events[12:])
 			name := bytes.TrimRight(events[unix.SizeofInotifyEvent:end], "\x00")
 			events = events[end:]

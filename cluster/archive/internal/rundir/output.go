@@ -21,7 +21,8 @@ func outputReader(f *os.File, id Stamp) *runs.Reader {
 	view := outlog.Open(f, id.size)
 	r := &runs.Reader{File: describe(runs.Output, id), Version: id.version(), Content: Section{io.NewSectionReader(outputView{view}, 0, view.Size), f}}
 	if g := view.Gap; g != (outlog.Gap{}) {
-		r.Size, r.Version = view.Size, strings.Replace(r.Version, ".", fmt.Sprintf(gapFormat, g.At, g.Resume, g.To), 1)
+		r.Size = view.Size
+		r.Version = strings.Replace(r.Version, ".", fmt.Sprintf(gapFormat, g.At, g.Resume, g.To), 1)
 	}
 	return r
 }

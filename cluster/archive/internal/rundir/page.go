@@ -57,7 +57,8 @@ func (rf *Files) Page(ctx context.Context, run runs.Ref, after string, limit int
 		err = p.walk(ctx, rf, last)
 	}
 	if errors.Is(err, ErrEnough) {
-		p.Next, err = EncodeCursor(p.last), nil
+		p.Next = EncodeCursor(p.last)
+		err = nil
 	}
 	if err != nil {
 		return nil, err
@@ -92,7 +93,8 @@ func (p *pager) add(name string, f *File) error {
 	case len(p.Files)+len(p.Links) == p.limit, len(p.Symlinks) == MaxPage:
 		return ErrEnough
 	case f != nil:
-		p.Files, p.Modes[name] = append(p.Files, f.describe()), f.Mode
+		p.Files = append(p.Files, f.describe())
+		p.Modes[name] = f.Mode
 		return nil
 	}
 	if target := p.dir.Readlink(name); target != "" && store.ValidPath(name) {
@@ -121,7 +123,8 @@ func (p *pager) walk(ctx context.Context, rf *Files, after string) error {
 		from = strings.Split(after, "/")
 	}
 	err := w.Walk(ctx, ".", from, MaxDepth)
-	p.last, p.Environments = w.last, w.built.roots()
+	p.last = w.last
+	p.Environments = w.built.roots()
 	return err
 }
 

@@ -24,7 +24,8 @@ func must(t testing.TB, err error) {
 // A job may give a second name to a file that it may not read, and cvlab may be able to read it. Its own second names are its own.
 func TestHardLinksToOthersFiles(t *testing.T) {
 	needs.Root(t)
-	all, job := t.TempDir(), 12345
+	all := t.TempDir()
+	job := 12345
 	dir := filepath.Join(all, "7", "1")
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		t.Fatal(err)

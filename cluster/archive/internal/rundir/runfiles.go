@@ -161,7 +161,8 @@ func (rf *Files) Walk(ctx context.Context, run runs.Ref) (*Tree, error) {
 	}
 	t, err := rf.walkRun(ctx, run, nil)
 	if errors.Is(err, fs.ErrNotExist) && recordsErr == nil {
-		t, err = &Tree{Partly: true}, nil
+		t = &Tree{Partly: true}
+		err = nil
 	}
 	if err != nil {
 		return nil, err
@@ -186,7 +187,8 @@ func (rf *Files) WalkRecords(ctx context.Context, run runs.Ref) ([]File, error) 
 		return nil, err
 	}
 	for i, f := range t.Files {
-		t.Files[i].Path, t.Files[i].info = path.Join(runs.Records, f.Path), nil
+		t.Files[i].Path = path.Join(runs.Records, f.Path)
+		t.Files[i].info = nil
 	}
 	return t.Files, nil
 }
@@ -213,7 +215,8 @@ func (rf *Files) walkRun(ctx context.Context, run runs.Ref, n *notices) (*Tree, 
 func (rf *Files) classify(files []File, inputs *runs.Inputs) {
 	for i := range files {
 		f := &files[i]
-		f.Input, f.info = inputs.Supplied(f.Path, f.info), nil
+		f.Input = inputs.Supplied(f.Path, f.info)
+		f.info = nil
 		f.Metrics = rf.HoldsMetrics != nil && rf.HoldsMetrics(f.Path)
 		f.IsMedia = !f.Input && rf.Classifier.Traits(f.Path).Media
 	}

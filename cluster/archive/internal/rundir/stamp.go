@@ -31,7 +31,8 @@ func StampOf(info fs.FileInfo) Stamp {
 // replacing the file with another one, does not change its content.
 func (s Stamp) Holds(now Stamp) bool {
 	if now.names != s.names {
-		now.names, now.ctime = s.names, s.ctime
+		now.names = s.names
+		now.ctime = s.ctime
 	}
 	return now == s
 }

@@ -60,9 +60,11 @@ func (w *Walker) Walk(ctx context.Context, dir string, from []string, depth int)
 			return w.Visit(dir, nil, err)
 		}
 		for _, name := range names {
-			below, seen := []string(nil), false
+			below := []string(nil)
+			seen := false
 			if len(from) > 0 && name == from[0] {
-				below, seen = from[1:], len(from) == 1
+				below = from[1:]
+				seen = len(from) == 1
 			}
 			if err := w.look(ctx, path.Join(dir, name), below, seen, depth); err != nil {
 				return err
@@ -71,7 +73,8 @@ func (w *Walker) Walk(ctx context.Context, dir string, from []string, depth int)
 		if len(names) < w.Batch {
 			return nil
 		}
-		start, from = names[len(names)-1]+"\x00", nil // the least name after it
+		start = names[len(names)-1] + "\x00" // the least name after it
+		from = nil
 	}
 }
 

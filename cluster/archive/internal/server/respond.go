@@ -125,7 +125,8 @@ func (s *session) begin(run runs.Ref) (peer.Response, error) {
 		if _, busy := s.srv.receiving.LoadOrStore(run, true); busy {
 			return peer.Response{}, peer.ErrBusy
 		}
-		s.taken, s.unlocks = run, append(s.unlocks, func() { s.srv.receiving.Delete(run) })
+		s.taken = run
+		s.unlocks = append(s.unlocks, func() { s.srv.receiving.Delete(run) })
 	}
 	h, err := s.srv.Catalog.Load(catalog.Only(run))
 	if err != nil {

@@ -90,7 +90,8 @@ func (s *session) release() {
 	}
 	s.pins.Release()
 	s.srv.Space.Wasted(s.uncommitted.Swap(0))
-	s.taken, s.unlocks = runs.Ref{}, nil
+	s.taken = runs.Ref{}
+	s.unlocks = nil
 }
 
 func (s *session) fail(err error) {

@@ -35,10 +35,12 @@ func linkTarget(run runs.Ref, name, target string) (to string, inside bool) {
 // run returns runs.ErrNotRegular.
 func Resolve(run runs.Ref, name string, readlink func(string) string) (string, error) {
 	for range maxLinks {
-		link, target := name, readlink(name)
+		link := name
+		target := readlink(name)
 		for dir := path.Dir(name); dir != "."; dir = path.Dir(dir) { // the outermost link comes first
 			if t := readlink(dir); t != "" {
-				link, target = dir, t
+				link = dir
+				target = t
 			}
 		}
 		if target == "" {

@@ -33,6 +33,7 @@ func (s *Snapshot) Undone() *Snapshot {
 		}
 	}
 	state := *s
-	state.Entries, state.Shape = nil, *cmp.Or(s.Verdict.Shape, &s.Shape)
+	state.Entries = nil
+	state.Shape = *cmp.Or(s.Verdict.Shape, &s.Shape)
 	return state.With(entries...)
 }

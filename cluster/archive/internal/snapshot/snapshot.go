@@ -218,11 +218,15 @@ func Merge(older, newer *Snapshot) *Snapshot {
 	merged := newer.With(retained...)
 	merged.Rev += int64(1 + len(retained))
 	if older.Checked() {
-		merged.Verdict, merged.Evidence, merged.Damaged = older.Verdict, older.Evidence, older.Damaged
-		merged.Shape, merged.Deleted = older.Shape, older.Deleted
+		merged.Verdict = older.Verdict
+		merged.Evidence = older.Evidence
+		merged.Damaged = older.Damaged
+		merged.Shape = older.Shape
+		merged.Deleted = older.Deleted
 	}
 	if len(older.HandedOn) > len(newer.HandedOn) {
-		merged.HandedOn, merged.Successor = older.HandedOn, older.Successor
+		merged.HandedOn = older.HandedOn
+		merged.Successor = older.Successor
 	}
 	return merged
 }

@@ -39,8 +39,12 @@ func TestMerge(t *testing.T) {
 		"a handover is added":         {sound.With(a), handed.With(a), nil},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c.older.Rev, c.older.Ended, c.newer.Rev, c.newer.Ended = 1, true, 2, true
-			older, newer := c.older.With(), c.newer.With()
+			c.older.Rev = 1
+			c.older.Ended = true
+			c.newer.Rev = 2
+			c.newer.Ended = true
+			older := c.older.With()
+			newer := c.newer.With()
 			got := Merge(older, newer)
 			if !cmp.Equal(older, c.older) || !cmp.Equal(newer, c.newer) {
 				t.Error("an argument was modified")
@@ -54,7 +58,8 @@ func TestMerge(t *testing.T) {
 				}
 				return
 			}
-			c.want.Rev, c.want.Ended = max(got.Rev, newer.Rev+1), true
+			c.want.Rev = max(got.Rev, newer.Rev+1)
+			c.want.Ended = true
 			if diff := cmp.Diff(c.want, got); diff != "" {
 				t.Errorf("(-want +got):\n%s", diff)
 			}

@@ -107,7 +107,8 @@ func TestPowerLossWhilePruning(t *testing.T) {
 func TestPowerLossAfterAKill(t *testing.T) {
 	for _, sealed := range []bool{true, false} {
 		t.Run(fmt.Sprint("sealed=", sealed), func(t *testing.T) {
-			first, text := open(t, t.TempDir()), noise(1, 3000)
+			first := open(t, t.TempDir())
+			text := noise(1, 3000)
 			write(t, first, text)
 			if sealed {
 				must(t, first.Close())

@@ -43,7 +43,8 @@ func (s *Store) Renew() error {
 		s.pack = nil
 	}
 	err = errors.Join(err, s.index.close())
-	s.index, s.last = table, 0
+	s.index = table
+	s.last = 0
 	clear(s.fresh)
 	clear(s.here)
 	err = errors.Join(err, s.recover())

@@ -17,7 +17,8 @@ func BenchmarkSaves(b *testing.B) {
 		b.Skip("say which directories to store with CVLAB_FILES=DIRECTORY:DIRECTORY")
 	}
 	for b.Loop() {
-		s, whole := open(b, b.TempDir()), map[Digest]bool{}
+		s := open(b, b.TempDir())
+		whole := map[Digest]bool{}
 		var all, fresh, stored int64
 		for _, dir := range dirs {
 			before, err := s.Size()

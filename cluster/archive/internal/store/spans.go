@@ -65,12 +65,14 @@ func (s *Store) ChunksOf(f io.ReaderAt, spans []Span, buf *[]byte) ([]Chunk, err
 		total += span.Size
 	}
 	*buf = grow(*buf, total)
-	free, chunks := *buf, make([]PieceChunk, len(spans))
+	free := *buf
+	chunks := make([]PieceChunk, len(spans))
 	for i, span := range spans {
 		if n, err := f.ReadAt(free[:span.Size], span.Offset); n < span.Size {
 			return nil, fmt.Errorf("read a chunk: %w", err)
 		}
-		chunks[i], free = PieceChunk{span.Digest, free[:span.Size]}, free[span.Size:]
+		chunks[i] = PieceChunk{span.Digest, free[:span.Size]}
+		free = free[span.Size:]
 	}
 	return s.Pack(chunks, slices.Repeat([]bool{true}, len(chunks))), nil
 }

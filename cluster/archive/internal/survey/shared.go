@@ -119,7 +119,8 @@ func (r *round) shared(node string, knows []snapshot.ID) (shared []*snapshot.Sna
 func askShared(l *peer.Link, q peer.Request, shared []*snapshot.Snapshot, contents []store.Content) (_ peer.Response, ok bool, err error) {
 	var listed []store.Content
 	for _, s := range shared {
-		q.Snapshots, listed = append(q.Snapshots, s.ID()), appendContents(listed, s)
+		q.Snapshots = append(q.Snapshots, s.ID())
+		listed = appendContents(listed, s)
 	}
 	q.Digests = []store.Digest{store.Sum(peer.EncodeContents(listed))}
 	holds := make(map[store.Content]plan.Hold, len(contents))
@@ -136,7 +137,8 @@ func askShared(l *peer.Link, q peer.Request, shared []*snapshot.Snapshot, conten
 	}
 	for _, repeat := range reply.Listed {
 		for ; repeat.Count > 0 && len(listed) > 0; repeat.Count-- {
-			holds[listed[0]], listed = repeat.Hold, listed[1:]
+			holds[listed[0]] = repeat.Hold
+			listed = listed[1:]
 		}
 	}
 	for i, c := range others {

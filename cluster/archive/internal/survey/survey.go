@@ -100,10 +100,12 @@ func (r *round) add(s *snapshot.Snapshot) {
 		return
 	}
 	s = s.Without(r.Catalog.DeletedOf(s.Run))
-	r.known[s.ID()], r.Snapshots = true, append(r.Snapshots, s)
+	r.known[s.ID()] = true
+	r.Snapshots = append(r.Snapshots, s)
 	for _, e := range s.Entries {
 		if e.Content.Size > 0 && !r.listed[e.Content] {
-			r.listed[e.Content], r.contents = true, append(r.contents, e.Content)
+			r.listed[e.Content] = true
+			r.contents = append(r.contents, e.Content)
 		}
 	}
 }
@@ -139,7 +141,9 @@ func fill(m *plan.Machine, contents []store.Content, reply peer.Response) error 
 	if len(reply.Holds) != len(contents) {
 		return fmt.Errorf("receive from node %s: %d responses to %d requests", m.ID, len(reply.Holds), len(contents))
 	}
-	m.Room, m.Owns, m.Leaving = reply.Room, reply.Owns, reply.Leaving
+	m.Room = reply.Room
+	m.Owns = reply.Owns
+	m.Leaving = reply.Leaving
 	if m.Knows == nil {
 		m.Knows = reply.Knows
 	}
@@ -186,7 +190,8 @@ func (r *round) askOld(l *peer.Link, m *plan.Machine) error {
 	for run := range r.runs {
 		hold := plan.Packed
 		if run.Node == m.ID {
-			hold, m.Owns = plan.Original, append(m.Owns, run)
+			hold = plan.Original
+			m.Owns = append(m.Owns, run)
 		}
 		for _, ask := range []string{peer.AskRecord, peer.AskPoint} {
 			s, err := l.Snapshot(peer.Request{Ask: ask, Run: run})
@@ -219,7 +224,8 @@ func (sv *Surveyor) Copies(ctx context.Context, run runs.Ref) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	s, owner := snapshot.Best(v.Snapshots, run, snapshot.Final, snapshot.Quiet, snapshot.Loose), v.Owner(run)
+	s := snapshot.Best(v.Snapshots, run, snapshot.Final, snapshot.Quiet, snapshot.Loose)
+	owner := v.Owner(run)
 	awaitsFinal := owner != nil && !s.Ended && sv.Topo.Over(run)
 	if (s.Rev == 0 && v.Machine(run.Node) != nil) || awaitsFinal {
 		return 1, nil // its files are not listed yet

@@ -100,10 +100,13 @@ func (s *Sender) Contents(ctx context.Context, from Source, contents []store.Con
 func (s *Sender) offer(ctx context.Context, from Source, offers []offer, unread map[store.Content]bool) error {
 	offers, err := s.lacking(offers)
 	for err == nil && len(offers) > 0 {
-		first, source := offers[0], from
-		spans, size := []store.Span{first.Span}, first.Size
+		first := offers[0]
+		source := from
+		spans := []store.Span{first.Span}
+		size := first.Size
 		for offers = offers[1:]; len(offers) > 0 && offers[0].content == first.content && offers[0].Size > 0 && size < frameBytes; offers = offers[1:] {
-			spans, size = append(spans, offers[0].Span), size+offers[0].Size
+			spans = append(spans, offers[0].Span)
+			size = size + offers[0].Size
 		}
 		if first.Size == 0 {
 			source = s.Store // it has the lists
@@ -142,7 +145,8 @@ func (s *Sender) lacking(offers []offer) (lacking []offer, err error) {
 	seen := map[store.Digest]bool{}
 	for i, o := range offers {
 		if lacks[i] != 0 && !seen[o.Digest] {
-			seen[o.Digest], lacking = true, append(lacking, o)
+			seen[o.Digest] = true
+			lacking = append(lacking, o)
 		}
 	}
 	return lacking, nil

@@ -78,7 +78,8 @@ func (s *Sender) commitOld(snap *snapshot.Snapshot, to *plan.Machine) error {
 	}
 	theirs, err := s.Link.Snapshot(peer.Request{Ask: peer.AskRecord, Run: snap.Run})
 	if errors.Is(err, fs.ErrNotExist) {
-		theirs, err = &snapshot.Snapshot{Run: snap.Run}, nil
+		theirs = &snapshot.Snapshot{Run: snap.Run}
+		err = nil
 	}
 	published := snap.Label() == snapshot.Published
 	if err != nil || theirs.Ended || (published && !whole) {

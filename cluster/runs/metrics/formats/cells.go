@@ -29,7 +29,8 @@ func splitRow(cells [][]byte, line []byte, sep byte) [][]byte {
 			}
 			cell, line = line[:i], line[i:]
 		} else {
-			cell, line = line, nil
+			cell = line
+			line = nil
 		}
 		cells = append(cells, cell)
 		if len(line) == 0 {

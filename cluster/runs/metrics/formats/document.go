@@ -22,7 +22,8 @@ func (d *depth) read(text []byte) {
 		case d.escaped:
 			d.escaped = false
 		case d.quoted:
-			d.quoted, d.escaped = c != '"', c == '\\'
+			d.quoted = c != '"'
+			d.escaped = c == '\\'
 		case c == '"':
 			d.quoted = true
 		case c == '{' || c == '[':
@@ -36,7 +37,9 @@ func (d *depth) read(text []byte) {
 // more appends a line to a multi-line value and parses the value once it is complete.
 func (r *jsonReader) more(line []byte, sink Sink) {
 	if !r.open {
-		r.open, r.document, r.depth = true, nil, depth{}
+		r.open = true
+		r.document = nil
+		r.depth = depth{}
 	}
 	r.document = append(append(r.document, line...), '\n')
 	r.depth.read(line)
@@ -44,7 +47,8 @@ func (r *jsonReader) more(line []byte, sink Sink) {
 		return
 	}
 	text := r.document
-	r.document, r.open = nil, false
+	r.document = nil
+	r.open = false
 	if len(text) >= maxDocument {
 		r.kind = KindThings // the remaining lines are fragments of it
 		r.notes.add(r.text.n, message.New("metrics.long_document", "file", r.notes.file, "limit", maxDocument>>20))

@@ -42,7 +42,8 @@ func (r *jsonReader) read(line []byte, sink Sink) {
 	var object map[string]any
 	mayBeRecord := trimmed[0] == '{' && (!r.open || (line[0] == '{' && r.document[0] == '{'))
 	if mayBeRecord && parse(trimmed, &object) {
-		r.document, r.open = nil, false // a damaged line before it was no document
+		r.document = nil // a damaged line before it was no document
+		r.open = false
 		r.whole(object, sink)
 		return
 	}

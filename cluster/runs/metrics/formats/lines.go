@@ -50,7 +50,8 @@ func (l *lines) flush(each func(line []byte)) {
 	if len(l.rest) > 0 {
 		each(bytes.TrimSuffix(l.rest, []byte("\r")))
 	}
-	l.rest, l.skipping = nil, false
+	l.rest = nil
+	l.skipping = false
 }
 
 func (l *lines) keep(data []byte) {
@@ -58,7 +59,8 @@ func (l *lines) keep(data []byte) {
 		return
 	}
 	if len(l.rest)+len(data) > MaxLine {
-		l.rest, l.skipping = nil, true
+		l.rest = nil
+		l.skipping = true
 		l.dropped++
 		return
 	}
@@ -101,7 +103,8 @@ func (t *textLines) flush(each func(line []byte)) {
 // begin looks at the first bytes and gives them back, without a mark.
 func (t *textLines) begin() []byte {
 	data := t.start
-	t.known, t.start = true, nil
+	t.known = true
+	t.start = nil
 	order := func(e utf16.Endianness) { t.wide = utf16.UTF16(e, utf16.IgnoreBOM).NewDecoder() }
 	switch {
 	case bytes.HasPrefix(data, []byte("\xef\xbb\xbf")):

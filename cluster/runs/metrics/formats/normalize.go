@@ -75,7 +75,8 @@ type track struct {
 }
 
 func newLabel(name string) *Label {
-	plain, split := PlainName(name), SplitIn(name)
+	plain := PlainName(name)
+	split := SplitIn(name)
 	return &Label{
 		name: name, rank: 1 + slices.Index(CountNames(), plain), epoch: IsEpoch(plain), hidden: IsCount(plain),
 		local: slices.Contains([]string{"step", "steps", "iter", "iteration"}, plain),
@@ -191,7 +192,8 @@ func (n *Normalizer) place(by *Datum, s *stream) Point {
 	}
 	if by == nil {
 		if n.counted && n.evaluates() { // such as the test after the last epoch
-			p.Step, p.Epoch = n.at.Step, n.at.Epoch
+			p.Step = n.at.Step
+			p.Epoch = n.at.Epoch
 		} else {
 			p.Counter = s.name
 		}
@@ -221,7 +223,8 @@ func (n *Normalizer) place(by *Datum, s *stream) Point {
 	if math.IsNaN(p.Epoch) && n.counted && p.Step == n.at.Step {
 		p.Epoch = n.at.Epoch
 	}
-	n.at, n.counted = p, true
+	n.at = p
+	n.counted = true
 	return p
 }
 
@@ -247,7 +250,8 @@ func (n *Normalizer) Emit(sink Sink) {
 			continue
 		}
 		if d.stream != s {
-			d.stream, d.track = s, s.tracks[d.Label]
+			d.stream = s
+			d.track = s.tracks[d.Label]
 		}
 		t := d.track
 		switch {
@@ -261,7 +265,8 @@ func (n *Normalizer) Emit(sink Sink) {
 			if !n.Keys.Allows(t.key) {
 				continue
 			}
-			s.begun, d.track = s.rows, t
+			s.begun = s.rows
+			d.track = t
 			if len(s.tracks) < 4*MaxKeys {
 				s.tracks[d.Label] = t
 			}
@@ -272,7 +277,8 @@ func (n *Normalizer) Emit(sink Sink) {
 			continue
 		}
 		t.meet(s.rows)
-		t.sparse, t.nulled = t.sparse || (t.nulled && !d.null), d.null
+		t.sparse = t.sparse || (t.nulled && !d.null)
+		t.nulled = d.null
 		p.Value = d.Value
 		sink(t.key, p)
 	}
@@ -291,7 +297,11 @@ func (n *Normalizer) Key(split, name string) string {
 }
 
 // discard starts the next record.
-func (n *Normalizer) discard() { n.Data, n.Split, n.wall = n.Data[:0], "", 0 }
+func (n *Normalizer) discard() {
+	n.Data = n.Data[:0]
+	n.Split = ""
+	n.wall = 0
+}
 
 // StepCount converts steps that restart in each epoch into steps since the start of the run.
 type StepCount struct {
@@ -305,9 +315,11 @@ type StepCount struct {
 func (c *StepCount) Train(step, epoch float64) float64 {
 	switch {
 	case c.offsets == nil:
-		c.offsets, c.first = map[float64]float64{}, step
+		c.offsets = map[float64]float64{}
+		c.first = step
 	case epoch < c.epoch: // resumed from an earlier epoch
-		c.offset, c.first = c.offsets[epoch], step
+		c.offset = c.offsets[epoch]
+		c.first = step
 	case epoch > c.epoch:
 		areWholeEpochs := epoch == math.Trunc(epoch) && c.epoch == math.Trunc(c.epoch)
 		stepsRestart := step < c.last || (step == c.first && step > 0)
@@ -323,7 +335,8 @@ func (c *StepCount) Train(step, epoch float64) float64 {
 	if step > c.last {
 		c.interval = step - c.last
 	}
-	c.epoch, c.last = epoch, step
+	c.epoch = epoch
+	c.last = step
 	return c.offset + step
 }
 

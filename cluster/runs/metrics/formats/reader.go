@@ -72,7 +72,9 @@ func (r *lineReader) Flush(sink Sink) { r.text.flush(func(line []byte) { r.line(
 
 // Restart implements Restarter.
 func (r *lineReader) Restart() {
-	r.norm.steps, r.norm.repeats, r.norm.seeds = StepCount{}, false, nil
+	r.norm.steps = StepCount{}
+	r.norm.repeats = false
+	r.norm.seeds = nil
 	for _, l := range r.norm.labels {
 		l.first = nil
 	}

@@ -85,7 +85,8 @@ func (r *tableReader) read(line []byte, sink Sink) {
 
 // row parses the cells of a row.
 func (r *tableReader) row(sink Sink) {
-	n, valid := &r.norm, true
+	n := &r.norm
+	valid := true
 	for i, c := range r.cells[:min(len(r.cells), len(r.labels))] {
 		l := r.labels[i]
 		if i == r.valueAt && r.nameAt < len(r.cells) {
@@ -161,7 +162,8 @@ func (r *tableReader) begin(line []byte) bool {
 		}
 		return false
 	}
-	r.known, r.sep = true, sep
+	r.known = true
+	r.sep = sep
 	r.comma = sep != ','
 	if header == nil {
 		r.kind = KindThings
@@ -174,7 +176,8 @@ func (r *tableReader) begin(line []byte) bool {
 	cells := splitRow(nil, line, sep)
 	r.held = nil
 	if len(names) == 1 && len(cells) == 2 && sep == ',' { // a single column with decimal commas
-		r.sep, r.comma = ';', true
+		r.sep = ';'
+		r.comma = true
 	} else if sep == ',' && len(bytes.Join(cells[min(len(names), len(cells)):], nil)) > 0 {
 		r.kind = KindThings
 		if !r.strict || numbersOnly(line) { // a plain log has commas too
@@ -236,7 +239,8 @@ func (r *tableReader) headerOf(line []byte, comment bool) (header *heldLine, sep
 					continue
 				}
 				if n := h.names(sep); n > most {
-					best, most = h, n
+					best = h
+					most = n
 				}
 			}
 		}
@@ -287,7 +291,9 @@ func namesOf(cells [][]byte) []string {
 
 // head sets the column names.
 func (r *tableReader) head(names []string) {
-	r.labels, r.step, r.about = make([]*Label, len(names)), -1, slices.ContainsFunc(names, identifies)
+	r.labels = make([]*Label, len(names))
+	r.step = -1
+	r.about = slices.ContainsFunc(names, identifies)
 	for i, name := range names {
 		if name == "" {
 			continue
@@ -300,7 +306,8 @@ func (r *tableReader) head(names []string) {
 		}
 	}
 	if first := PlainName(names[0]); r.step < 0 && slices.Contains([]string{"epochs", "iterations", "it", "round"}, first) {
-		r.step, r.labels[0] = 0, &Label{name: names[0], rank: 1, epoch: first == "epochs"}
+		r.step = 0
+		r.labels[0] = &Label{name: names[0], rank: 1, epoch: first == "epochs"}
 	}
 	r.nameAt = slices.IndexFunc(names, func(name string) bool {
 		return slices.Contains([]string{"metric", "metric_name", "key", "variable"}, PlainName(name))

@@ -121,7 +121,8 @@ func (h *wandbHistory) point(name string, v float64) Point {
 	p.Counter = h.counter
 	axis := h.axis(name)
 	if step, ok := h.latest[axis]; ok && Finite(step) {
-		p.Step, p.Counter = step, ""
+		p.Step = step
+		p.Counter = ""
 		if isWandbEpoch(axis) {
 			p.Epoch = step
 		}
@@ -269,14 +270,16 @@ func (r *wandbJournal) call(line []byte, sink Sink) {
 			r.emit(false, sink)
 			r.step = *c.Step
 		}
-		values, split := make(map[string]float64, len(c.Log)), ""
+		values := make(map[string]float64, len(c.Log))
+		split := ""
 		for name, v := range c.Log {
 			wandbNumbers(values, name, v, 0)
 			split = max(split, wandbSplit(name, v))
 		}
 		r.inSplit(r.open, values, split)
 		r.rows++
-		r.stepped, r.counter = c.Step != nil, ""
+		r.stepped = c.Step != nil
+		r.counter = ""
 		if !r.stepped {
 			r.counter = "calls"
 		}

@@ -62,7 +62,8 @@ func (w *wandbRecords) feed(data []byte, each func(record []byte)) {
 		if n == 0 {
 			break
 		}
-		in, w.offset = in[n:], w.offset+int64(n)
+		in = in[n:]
+		w.offset = w.offset + int64(n)
 	}
 	w.rest = append(w.rest[:0], in...)
 }
@@ -92,7 +93,9 @@ func (w *wandbRecords) next(in []byte, each func(record []byte)) int {
 	}
 	if size > room || crc32.ChecksumIEEE(in[chunkHead-1:size]) != binary.LittleEndian.Uint32(in) {
 		padding := len(bytes.Trim(in[:chunkHead], "\x00")) == 0
-		w.damaged, w.joining, w.skip = w.damaged || !padding, false, int64(room-chunkHead)
+		w.damaged = w.damaged || !padding
+		w.joining = false
+		w.skip = int64(room - chunkHead)
 		return chunkHead
 	}
 	w.chunk(in[chunkHead-1], in[chunkHead:size], each)
@@ -105,10 +108,12 @@ func (w *wandbRecords) chunk(kind byte, body []byte, each func(record []byte)) {
 		w.joining = false
 		each(body)
 	case kind == chunkFirst:
-		w.record, w.joining = append(w.record[:0], body...), true
+		w.record = append(w.record[:0], body...)
+		w.joining = true
 	case !w.joining || (kind != chunkMiddle && kind != chunkLast):
 	case len(w.record)+len(body) > maxWandbRecord:
-		w.joining, w.damaged = false, true
+		w.joining = false
+		w.damaged = true
 	default:
 		w.record = append(w.record, body...)
 		w.joining = kind == chunkMiddle
@@ -278,7 +283,8 @@ const maxWandbConfig = 16 << 20
 // ReadWandbRun reads a .wandb file, which may be truncated.
 func ReadWandbRun(ctx context.Context, file io.Reader) (*WandbRun, error) {
 	var records wandbRecords
-	run, size := &WandbRun{}, 0
+	run := &WandbRun{}
+	size := 0
 	configure := func(key []string, value []byte) {
 		if key[0] == "_wandb" {
 			return
@@ -340,7 +346,8 @@ func (run *WandbRun) read(kind protowire.Number, record []byte, configure func([
 			}
 		})
 	case wbExit:
-		run.Exited, run.ExitCode = true, int(int32(varintField(record, wbExitCode)))
+		run.Exited = true
+		run.ExitCode = int(int32(varintField(record, wbExitCode)))
 		run.reach(wandbTime(float64(run.Started.Unix() + varintField(record, wbExitRuntime))))
 	}
 }

@@ -63,7 +63,8 @@ func (c Course) Start() float64 { return c.lowest[0] }
 func (c *Course) add(at float64) {
 	switch {
 	case !c.seen:
-		c.seen, c.lowest = true, [2]float64{at, math.Inf(1)}
+		c.seen = true
+		c.lowest = [2]float64{at, math.Inf(1)}
 	case at < c.lowest[0]:
 		c.lowest = [2]float64{at, c.lowest[0]}
 	case at > c.lowest[0]:
@@ -122,7 +123,8 @@ func (p Past) End() float64 { return p.Last.End() + p.offset(p.Last) }
 // Skipped returns what the attempt that continues p has left out of c, if it counts only its
 // remaining work. ok is false if c measures something other than a part of the same run.
 func (p Past) Skipped(c Course) (offset float64, ok bool) {
-	offset, end := p.offset(c), p.End()
+	offset = p.offset(c)
+	end := p.End()
 	perEpoch := p.First.repeats || p.Last.repeats || c.repeats || p.First.End() >= p.First.total
 	isOtherBar := c.bar && (perEpoch || c.total > p.First.total)
 	if !p.First.seen || !p.Last.seen || !c.seen || isOtherBar {
@@ -155,8 +157,12 @@ func (p Past) judge(c Course, elapsed time.Duration) Continuation {
 	if !ok {
 		return Undecided
 	}
-	origin, second, end, at := p.First.lowest[0], p.First.lowest[1], p.End(), c.reached+offset
-	passed, halfway := c.reached > 0 && at > end, (origin+end)/2
+	origin := p.First.lowest[0]
+	second := p.First.lowest[1]
+	end := p.End()
+	at := c.reached + offset
+	passed := c.reached > 0 && at > end
+	halfway := (origin + end) / 2
 	switch {
 	case !p.atBeginning(c):
 	case !(end >= second+(second-origin)): // too early to tell a restart from a repeated epoch

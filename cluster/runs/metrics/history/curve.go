@@ -70,7 +70,8 @@ func (c Curve) upTo(saved float64) int64 {
 	if n == c.Len {
 		return n
 	}
-	next, interval := c.At(n).Wall, math.NaN()
+	next := c.At(n).Wall
+	interval := math.NaN()
 	if n > 0 {
 		interval = next - c.At(n-1).Wall
 	} else if c.Len > 1 {
@@ -170,7 +171,8 @@ func repeatsStart(pairs []*Pair, start Start) (same bool) {
 		if !p.Result || !p.complete() || p.trained {
 			continue
 		}
-		a, b := p.Before.At(0), p.After.At(0)
+		a := p.Before.At(0)
+		b := p.After.At(0)
 		followsSave := start.Saved > 0 && p.Before.upTo(start.Saved) == 0 // so it is measured again
 		countsRows := p.RowsBefore != "" && p.RowsAfter != ""
 		switch {
@@ -189,7 +191,8 @@ func byLog(pairs []Pair) (logs [][]*Pair) {
 	for i := range pairs {
 		p := &pairs[i]
 		if _, known := index[p.Log]; !known {
-			index[p.Log], logs = len(logs), append(logs, nil)
+			index[p.Log] = len(logs)
+			logs = append(logs, nil)
 		}
 		logs[index[p.Log]] = append(logs[index[p.Log]], p)
 	}

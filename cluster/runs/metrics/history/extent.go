@@ -78,8 +78,10 @@ func (e extent) atOpening(p *Pair, opening Seam, start Start) int64 {
 	if hasBatches {
 		e = e.withoutNextBatch(start.Saved)
 	}
-	placed, at := p.Before.From(opening.Keep), opening.At
-	from, to := placed.beforeStep(at.Step), placed.throughStep(at.Step)
+	placed := p.Before.From(opening.Keep)
+	at := opening.At
+	from := placed.beforeStep(at.Step)
+	to := placed.throughStep(at.Step)
 	saved := min(e.count(p)-opening.Keep, to)
 	later := p.After.From(max(opening.Placed, opening.Skip))
 	var usual int64
@@ -110,7 +112,8 @@ func (s Start) extent() extent {
 	}
 	switch rest, found := restAt(s.Rests, s.Saved); {
 	case found && rest.Until > 0:
-		e.until, e.exact = rest.Until, true
+		e.until = rest.Until
+		e.exact = true
 	case found && next < len(s.Began):
 		e.resting = s.Began[next]
 	}
@@ -185,7 +188,8 @@ func (e extent) within(log []*Pair) extent {
 	}
 	doubtful := loss.Before.At(n - 1)
 	if doubtful.Value == loss.After.At(0).Value || slices.ContainsFunc(log, isOneTooMany) {
-		e.nextBatch, e.batches = doubtful.Wall, loss.Before.Len
+		e.nextBatch = doubtful.Wall
+		e.batches = loss.Before.Len
 	}
 	return e
 }

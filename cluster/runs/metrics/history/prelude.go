@@ -27,16 +27,19 @@ func launchesOf(p, loss *Pair, log []*Pair, start Start) (first, own launch) {
 	before, after := p.placed()
 	first = launch{cadence: cadenceOf(p, loss, log, start), role: p.Role, saved: math.NaN(), due: 1}
 	own = first
-	first.scores, first.losses = p.Before, loss.Before
+	first.scores = p.Before
+	first.losses = loss.Before
 	first.unplaced = p.Before.Len - before.Len
 	if p.Before.Len > 0 {
 		first.began = start.beganBy(p.Before.At(0).Wall)
 		first.firstStep = start.FirstSteps[first.began]
 	}
 
-	own.scores, own.losses = p.After, loss.After
+	own.scores = p.After
+	own.losses = loss.After
 	own.unplaced = p.After.Len - after.Len
-	own.began, own.firstStep = start.began(), start.firstStep()
+	own.began = start.began()
+	own.firstStep = start.firstStep()
 	hasHooks := slices.ContainsFunc(start.Began, func(t float64) bool { return start.FirstSteps[t] > 0 })
 	if isIdle := loss.After.Len == 0 && p.After.Len <= MaxStartup; isIdle && hasHooks {
 		own.firstStep = cmp.Or(own.firstStep, math.Inf(1))
@@ -138,7 +141,8 @@ func dropPreludes(log []*Pair, start Start, seamOf map[*Pair]*Seam) {
 		slices.ContainsFunc(scores, func(s *score) bool { return s.After.Len > own.count(&s.own) })
 	wasEvaluated := slices.ContainsFunc(scores, func(s *score) bool { return s.Before.Len > 0 && s.own.due > 0 })
 	for _, s := range scores {
-		n, kept := own.count(&s.own), old.count(&s.first)
+		n := own.count(&s.own)
+		kept := old.count(&s.first)
 		if n == 0 {
 			continue
 		}

@@ -12,7 +12,9 @@ import (
 // lets the attempt's rows follow without a gap.
 func countRows(axis []*joint, saved extent) (end, shift float64) {
 	lead := axis[0]
-	end, last, first := math.Inf(1), math.Inf(-1), math.Inf(1)
+	end = math.Inf(1)
+	last := math.Inf(-1)
+	first := math.Inf(1)
 	for _, j := range axis {
 		if j.After.Len > 0 {
 			first = min(first, j.After.At(0).Step)
@@ -20,10 +22,12 @@ func countRows(axis []*joint, saved extent) (end, shift float64) {
 		if j.Before.Len == 0 {
 			continue
 		}
-		last, j.next.Epoch = max(last, j.Before.last().Step), lead.next.Epoch
+		last = max(last, j.Before.last().Step)
+		j.next.Epoch = lead.next.Epoch
 		// What an epoch logs after the lead's rows, such as an evaluation, belongs to those rows.
 		precedesLead := j.Before.At(0).Step <= lead.Before.At(0).Step
-		n, kept := j.saved(saved), lead.Before.At(lead.Keep-1)
+		n := j.saved(saved)
+		kept := lead.Before.At(lead.Keep - 1)
 		if n == j.Before.Len || j.Before.At(n).Step <= kept.Step {
 			continue
 		}
@@ -74,9 +78,12 @@ func closeRows(all, stripped []Pair, seams, startup []Seam) {
 		if slices.ContainsFunc(list, keepsTraining) {
 			continue
 		}
-		base, kept, first := math.Inf(1), math.Inf(-1), math.Inf(1)
+		base := math.Inf(1)
+		kept := math.Inf(-1)
+		first := math.Inf(1)
 		for _, i := range list {
-			p, seam := all[i], seams[i]
+			p := all[i]
+			seam := seams[i]
 			for _, c := range []Curve{p.Before, p.After} {
 				if c.Len > 0 {
 					base = min(base, c.At(0).Step)

@@ -70,7 +70,8 @@ func Join(all []Pair, start Start) []Seam {
 		list := make([]*joint, len(log))
 		saved := saved.within(wholeLogs[k])
 		for i, p := range log {
-			list[i], covered[p] = joints[p], saved
+			list[i] = joints[p]
+			covered[p] = saved
 		}
 		joinLog(list, saved)
 		placeFinals(list, start)
@@ -84,7 +85,9 @@ func Join(all []Pair, start Start) []Seam {
 		}
 		seam.Keep += startup[i].Keep
 		seam.Skip += startup[i].Skip
-		seam.Placed, seam.At, seam.Rows = startup[i].Placed, startup[i].At, startup[i].Rows
+		seam.Placed = startup[i].Placed
+		seam.At = startup[i].At
+		seam.Rows = startup[i].Rows
 		seams[i] = seam
 	}
 	closeRows(all, pairs, seams, startup)
@@ -125,7 +128,8 @@ func newJoints(log []*Pair, start Start) []*joint {
 			for j.Skip < saved && same(p.Before.At(j.Skip), p.After.At(j.Skip)) {
 				j.Skip++
 			}
-			j.Keep, j.done = j.Skip, true
+			j.Keep = j.Skip
+			j.done = true
 			continue
 		case p.RowsAfter != "" && p.RowsBefore == "": // printed before any position
 			j.Skip = p.After.Len
@@ -157,7 +161,8 @@ func (j *joint) keepsUnsavedBatch(start Start) bool {
 	if j.Keep == 0 || !j.Printed || j.Named || j.trained || j.Role == HeldOut {
 		return false
 	}
-	last, saved := j.Before.At(j.Keep-1), start.extent()
+	last := j.Before.At(j.Keep - 1)
+	saved := start.extent()
 	isTrainedAgain := saved.exact || (last.Epoch == j.next.Epoch && !j.Role.Evaluates())
 	return isTrainedAgain && last.Wall > saved.until+2*resolution
 }
@@ -165,7 +170,8 @@ func (j *joint) keepsUnsavedBatch(start Start) bool {
 // continuesShifted reports whether the attempt continues the count that an earlier one started
 // again, rather than that of the whole history.
 func (j *joint) continuesShifted(start Start) bool {
-	saved, shifted := j.Before.upTo(start.Saved), j.Before.beforeStep(j.next.Step+j.Shift)
+	saved := j.Before.upTo(start.Saved)
+	shifted := j.Before.beforeStep(j.next.Step + j.Shift)
 	return j.Shift > 0 && saved-j.Keep > max(saved-shifted, shifted-saved)
 }
 
@@ -202,8 +208,10 @@ func joinLog(log []*joint, saved extent) {
 		isFirstBatch := j == log[0] && j.Result && j.Before.Len > 2 && j.After.Len == 1 && j.Shift > 0 && !stepsGoOn
 		mayRepeat := goesOn || lacksLoss || j.precedesTraining(log)
 		if mayRepeat && !isFirstBatch && j.isRepeatedOnce(saved, log[0]) {
-			j.Skip, j.restarts = 1, false
-			j.Keep, j.done = saved.count(j.Pair), true
+			j.Skip = 1
+			j.restarts = false
+			j.Keep = saved.count(j.Pair)
+			j.done = true
 		}
 	}
 	cutRewritten(log)
@@ -299,12 +307,14 @@ func countOn(axis []*joint, saved extent, fallback float64) {
 	kept := Curve{lead.Keep, lead.Before.At}
 	last := kept.last()
 	// end is the first abandoned step, and next is where the lead's new points belong.
-	end, next := math.Inf(1), Point{Step: last.Step + cmp.Or(lead.stride(kept), fallback), Epoch: last.Epoch + 1}
+	end := math.Inf(1)
+	next := Point{Step: last.Step + cmp.Or(lead.stride(kept), fallback), Epoch: last.Epoch + 1}
 	if lead.Keep < lead.Before.Len {
 		next = lead.Before.At(lead.Keep)
 		end = next.Step
 	}
-	steps, epochs := next.Step-lead.next.Step, next.Epoch-lead.next.Epoch
+	steps := next.Step - lead.next.Step
+	epochs := next.Epoch - lead.next.Epoch
 	if lead.RowsAfter != "" {
 		end, steps = countRows(axis, saved)
 	}
@@ -312,12 +322,16 @@ func countOn(axis []*joint, saved extent, fallback float64) {
 		epochs = 0
 	}
 	for _, j := range axis[1:] {
-		j.Keep, j.Steps, j.Epochs = j.keptWith(lead, end), steps, epochs
+		j.Keep = j.keptWith(lead, end)
+		j.Steps = steps
+		j.Epochs = epochs
 		if j.complete() && j.hasNew() && j.RowsAfter == "" && j.next.Step+steps == end {
 			j.Keep = min(j.Keep, j.beforeNext(steps, epochs))
 		}
 	}
-	lead.Keep, lead.Steps, lead.Epochs = lead.Before.beforeStep(end), steps, epochs
+	lead.Keep = lead.Before.beforeStep(end)
+	lead.Steps = steps
+	lead.Epochs = epochs
 }
 
 func pairsOf(list []*joint) (pairs []*Pair) {
@@ -358,7 +372,8 @@ func (j *joint) saved(e extent) int64 {
 
 // stride returns how many steps lie between the kept points and the next one, or 0 if unknown.
 func (j *joint) stride(kept Curve) float64 {
-	first, last := kept.At(0), kept.last()
+	first := kept.At(0)
+	last := kept.last()
 	switch n := kept.count(func(p Point) bool { return p.Epoch >= last.Epoch }); {
 	case n > 0 && n < kept.Len: // as between the last two epochs
 		return kept.At(n).Step - kept.At(n-1).Step

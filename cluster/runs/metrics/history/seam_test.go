@@ -31,7 +31,8 @@ func TestSeamsOfArbitraryCurvesAreInRange(t *testing.T) {
 			p.Before, p.RowsBefore, p.UnplacedBefore = series(0)
 			p.After, p.RowsAfter, p.UnplacedAfter = series(max(0, 1-int(p.Before.Len)))
 			p.Result = r.IntN(4) > 0
-			p.Role, p.Printed = Role(r.IntN(4)), r.IntN(2) == 0
+			p.Role = Role(r.IntN(4))
+			p.Printed = r.IntN(2) == 0
 			p.Named = !p.Result && r.IntN(2) == 0
 		}
 		start := Start{Saved: number(), Offered: r.IntN(2) == 0, Began: []float64{0, 1}}

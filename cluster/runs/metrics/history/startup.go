@@ -43,7 +43,8 @@ func (p *Pair) endsInUnsavedBar(start Start) bool {
 	if !p.Printed || !p.complete() {
 		return false
 	}
-	last, next := p.Before.last(), p.After.At(0)
+	last := p.Before.last()
+	next := p.After.At(0)
 	isWithinEpoch := last.Step != math.Trunc(last.Step) && last.Epoch >= next.Epoch
 	mayBeSaved := last.Wall <= start.Saved+resolution
 	if p.Role.Evaluates() { // only the hooks show that it does not measure the saved weights

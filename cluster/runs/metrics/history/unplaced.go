@@ -47,7 +47,8 @@ func openingOf(log []*Pair, start Start) opening {
 	if !o.hadPositions {
 		return o
 	}
-	lastValue, hasLoss := math.Inf(-1), false
+	lastValue := math.Inf(-1)
+	hasLoss := false
 	for _, p := range log {
 		if _, rest := p.placed(); rest.Len < p.After.Len {
 			lastValue = max(lastValue, p.After.At(p.After.Len-rest.Len-1).Wall)
@@ -87,13 +88,15 @@ func openingOf(log []*Pair, start Start) opening {
 
 // positionsOf returns the epochs that a log names, or else the series with the most positions.
 func positionsOf(log []*Pair) *Pair {
-	densest, most := log[0], int64(0)
+	densest := log[0]
+	most := int64(0)
 	for _, p := range log {
 		if p.Named {
 			return p
 		}
 		if before, after := p.placed(); before.Len+after.Len > most {
-			densest, most = p, before.Len+after.Len
+			densest = p
+			most = before.Len + after.Len
 		}
 	}
 	return densest
@@ -138,14 +141,16 @@ func (s Start) shortestInterval(c Curve) (shortest Point) {
 // removes them. It also removes those of the history.
 func (p *Pair) settleUnplaced(o opening, seam *Seam) {
 	before, after := p.placed()
-	old, own := p.Before.Len-before.Len, p.After.Len-after.Len
+	old := p.Before.Len - before.Len
+	own := p.After.Len - after.Len
 	isFirstOfSeries := p.Before.Len == 0 && o.trained
 	hadUnplaced := own > 0 || seam.Skip > 0
 	isBetweenPositions := p.UnplacedBefore > 0 || p.UnplacedAfter > 0 || (before.Len+after.Len > 0 && hadUnplaced)
 	if !o.hadPositions && own > 0 { // they continue the history's rows
 		if after.Len > 0 && p.RowsBefore != "" {
 			seam.Rows = seam.Skip + own
-			p.RowsAfter, p.UnplacedAfter = p.RowsBefore, 0
+			p.RowsAfter = p.RowsBefore
+			p.UnplacedAfter = 0
 		}
 		return
 	}
@@ -161,7 +166,8 @@ func (p *Pair) settleUnplaced(o opening, seam *Seam) {
 		p.dropAfter(own, seam)
 	} else if own > 0 {
 		p.After = p.After.withPosition(own, o.at)
-		seam.Placed, seam.At = seam.Skip+own, o.at
+		seam.Placed = seam.Skip + own
+		seam.At = o.at
 	}
 }
 
@@ -170,7 +176,8 @@ func (c Curve) withPosition(n int64, at Point) Curve {
 	return Curve{c.Len, func(i int64) Point {
 		p := c.At(i)
 		if i < n {
-			p.Step, p.Epoch = at.Step, at.Epoch
+			p.Step = at.Step
+			p.Epoch = at.Epoch
 		}
 		return p
 	}}

@@ -27,13 +27,15 @@ func ScaleOf(pairs []Pair, took time.Duration) Scale {
 		if !p.Result || p.Before.Len <= most {
 			continue
 		}
-		position, inEpochs := func(p Point) float64 { return p.Epoch }, !math.IsNaN(p.Before.last().Epoch)
+		position := func(p Point) float64 { return p.Epoch }
+		inEpochs := !math.IsNaN(p.Before.last().Epoch)
 		if !inEpochs {
 			position = func(p Point) float64 { return p.Step }
 		}
 		if inEpochs || p.RowsBefore == "" {
 			before := courseBy(p.Before, position)
-			s, most = Scale{Past{before, took, before}, courseBy(p.After, position), inEpochs}, p.Before.Len
+			s = Scale{Past{before, took, before}, courseBy(p.After, position), inEpochs}
+			most = p.Before.Len
 		}
 	}
 	return s

@@ -49,7 +49,9 @@ const resolution = 1.0
 // values show that the weights have changed; it may be empty. The curves must be those of one
 // attempt that ran from began to ended, and their times must be upper bounds.
 func WindowOf(score Curve, i int64, loss Curve, rests []Rest, began, ended float64) Window {
-	at, previous, next := score.At(i).Wall, began, math.Inf(1)
+	at := score.At(i).Wall
+	previous := began
+	next := math.Inf(1)
 	if i > 0 {
 		previous = score.At(i - 1).Wall
 	}

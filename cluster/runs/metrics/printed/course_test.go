@@ -78,7 +78,8 @@ func TestJudge(t *testing.T) {
 			if c.elapsed == 0 {
 				c.elapsed = 10 * time.Minute
 			}
-			pairs, bar := []history.Pair{{Before: namedEpochs(c.before), After: namedEpochs(c.after), Named: true}}, own.Bars()
+			pairs := []history.Pair{{Before: namedEpochs(c.before), After: namedEpochs(c.after), Named: true}}
+			bar := own.Bars()
 			bar.Took = 10 * time.Minute
 			if got, _ := history.Confirm(history.ScaleOf(pairs, bar.Took), bar, c.elapsed); got != c.want {
 				t.Errorf("got %d, want %d", got, c.want)

@@ -53,7 +53,8 @@ func (e *evaluation) enter(l *printedLine, position [3]float64, placed bool) {
 		if split := formats.SplitIn(formats.Qualified(l.tag, "/", v.name)); formats.HeldOut(split) {
 			e.split = split
 		} else if v.loss || split != "" {
-			e.split, e.trains = "", true
+			e.split = ""
+			e.trains = true
 		}
 	}
 }

@@ -54,7 +54,8 @@ func scan636ba69a(text []byte, section string) []formerValue {
 		}
 		word := string(text[start:at])
 		if n := s.value(word, previous, text[at:], at); n > 0 {
-			previous, at = "", at+n
+			previous = ""
+			at = at + n
 			continue
 		}
 		switch lower, split := strings.ToLower(word), formats.SplitWord(strings.TrimRight(word, ".")); {
@@ -92,19 +93,23 @@ func (s *formerScanner) value(name, previous string, rest []byte, at int) int {
 	if m == nil {
 		return 0
 	}
-	separator, after := m[1], rest[len(m[0]):]
+	separator := m[1]
+	after := rest[len(m[0]):]
 	if bytes.HasPrefix(after, []byte("%|")) || continuesNumber(after) {
 		return 0
 	}
 	decimal := m[3] != nil || bytes.ContainsAny(m[2], ".eEnN") || bytes.HasPrefix(bytes.TrimSpace(after), []byte("%"))
-	plain, split, result := formats.PlainName(name), formats.SplitWord(name), formerResult().MatchString(name)
+	plain := formats.PlainName(name)
+	split := formats.SplitWord(name)
+	result := formerResult().MatchString(name)
 	switch {
 	case separator == nil && !result && !strings.HasSuffix(plain, "lr"), split != "" && !decimal:
 		return 0
 	case s.subject != "" && split != "" && bytes.HasPrefix(separator, []byte(")")): // Loss(val): 0.3
 		name = formats.Qualified(split, "_", s.subject)
 	case s.subject != "" && s.split != "" && slices.Contains([]string{"set", "data", "dataset", "images"}, plain):
-		name, previous = s.subject, ""
+		name = s.subject
+		previous = ""
 	case slices.Contains(formats.CountNames(), plain), formats.Worth(name) == formats.Worthless && !decimal && !result:
 		return len(m[0])
 	case strings.EqualFold(previous, "ema"):
@@ -161,7 +166,9 @@ var formerForms = sync.OnceValue(func() []*regexp.Regexp {
 func scanE41a3922(text []byte) (values []formerValue) {
 	for _, form := range formerForms() {
 		for _, m := range form.FindAllSubmatchIndex(text, 4*MaxSeries) {
-			name, from, to := string(text[m[4]:m[5]]), m[6], m[7]
+			name := string(text[m[4]:m[5]])
+			from := m[6]
+			to := m[7]
 			if m[2] >= 0 {
 				name = strings.ToLower(string(text[m[2]:m[3]])) + "_" + name
 			}

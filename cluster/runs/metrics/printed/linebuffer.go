@@ -24,14 +24,16 @@ func (b *lineBuffer) split(data []byte, limit int, onCR, onLF func()) {
 		} else {
 			onCR()
 		}
-		b.rest, b.skips = b.rest[:0], false
+		b.rest = b.rest[:0]
+		b.skips = false
 		data = data[end+1:]
 	}
 }
 
 func (b *lineBuffer) keep(data []byte, limit int) {
 	if !b.skips && len(b.rest)+len(data) > limit {
-		b.rest, b.skips = b.rest[:0], true
+		b.rest = b.rest[:0]
+		b.skips = true
 		b.long++
 	}
 	if !b.skips {

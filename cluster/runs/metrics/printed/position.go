@@ -99,12 +99,18 @@ func (p *position) follow(text []byte, l *printedLine, section string) (at float
 		}
 		if epoch := float64(s.epoch); s.exact {
 			p.epoch = epoch - 1 + s.bar.part()
-			p.end, p.step = p.epoch, math.NaN()
+			p.end = p.epoch
+			p.step = math.NaN()
 		} else if epoch != p.epoch {
-			p.epoch, p.end, p.step, p.batches = epoch, epoch, math.NaN(), 0
+			p.epoch = epoch
+			p.end = epoch
+			p.step = math.NaN()
+			p.batches = 0
 			p.ahead = !l.hasResult()
 		}
-		p.placed, p.indented, p.epochs = true, heading, max(p.epochs, float64(s.epochs))
+		p.placed = true
+		p.indented = heading
+		p.epochs = max(p.epochs, float64(s.epochs))
 		p.latest = s
 		if s.exact {
 			return p.end, true
@@ -116,14 +122,16 @@ func (p *position) follow(text []byte, l *printedLine, section string) (at float
 			return p.end, is
 		}
 		if m := stepped().FindSubmatch(text); m != nil && (is || !p.placed || l.has(func(v printedValue) bool { return v.decimal })) {
-			p.placed, p.step = true, float64(number(bytes.ReplaceAll(m[1], []byte(","), nil)))
+			p.placed = true
+			p.step = float64(number(bytes.ReplaceAll(m[1], []byte(","), nil)))
 			if !is && !p.ahead {
 				p.epoch = math.NaN()
 			}
 			return p.end, true
 		}
 		if c, is := pair(leadingCount(), text); is && p.epochs == 0 && math.IsNaN(p.epoch) && l.has(printedValue.isLoss) {
-			p.placed, p.step = true, c.done
+			p.placed = true
+			p.step = c.done
 			return p.end, true
 		}
 		var keras bool
@@ -144,7 +152,8 @@ func (p *position) follow(text []byte, l *printedLine, section string) (at float
 		}
 	}
 	p.fromZero = p.fromZero || s.fromZero || p.epoch == 0
-	p.end, p.step = p.epoch, math.NaN()
+	p.end = p.epoch
+	p.step = math.NaN()
 	if p.fromZero {
 		p.end++
 	}

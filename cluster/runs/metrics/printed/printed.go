@@ -65,7 +65,8 @@ type Options struct {
 // NewReader returns a reader for an output.
 func NewReader(o Options) formats.Reader {
 	r := newPrintedReader()
-	r.fromZero, r.onEpoch = o.Earlier.FromZero, o.OnEpoch
+	r.fromZero = o.Earlier.FromZero
+	r.onEpoch = o.OnEpoch
 	r.forms.earlier = o.Earlier
 	r.strides = o.Earlier.Strides
 	r.begun = len(o.Earlier.Series) > 0 || o.Earlier.LacksScores
@@ -160,7 +161,8 @@ func (r *printedReader) line(text []byte, sink formats.Sink) {
 		text = text[:max(l.bestAt, l.tagEnd)]
 	}
 	hasResult := l.hasResult()
-	at, own := r.end, false
+	at := r.end
+	own := false
 	batch, evaluates := r.stepOfEvaluation(text, &l)
 	if !evaluates {
 		at, own = r.place(text, &l)
@@ -181,7 +183,9 @@ func (r *printedReader) line(text []byte, sink formats.Sink) {
 	// The values of single validation batches are not results. After the last, averages are.
 	if evaluates {
 		r.evaluation.restart()
-		r.section, r.begun, r.partial = l.tag, true, batch.done < batch.all
+		r.section = l.tag
+		r.begun = true
+		r.partial = batch.done < batch.all
 	} else if !own && formats.HeldOut(r.section) && r.partial {
 		// The report of a batch may take several lines. An asterisk marks the summary.
 		evaluates = l.has(func(v printedValue) bool { return v.running }) && !bytes.Contains(text, []byte("* "))
@@ -224,14 +228,16 @@ func (r *printedReader) inFrame(text []byte) bool {
 // but no values becomes the new heading.
 func (r *printedReader) followSection(text []byte, l *printedLine) {
 	if l.tag == "" && !l.has(func(v printedValue) bool { return formats.SplitIn(v.name) != "" }) {
-		l.tag, l.tagEnd = r.section, 0
+		l.tag = r.section
+		l.tagEnd = 0
 		return
 	}
 	r.section = ""
 	// Before the first position, "test:" is a key of a config, but "Evaluating" is a heading.
 	isActivity := len(l.values) == 0 && formats.HeldOut(l.tag) && bytes.HasSuffix(bytes.TrimRight(text[:l.tagEnd], "."), []byte("ting"))
 	if len(l.values) == 0 && (r.isUnderWay() || r.announced || isActivity) {
-		r.section, r.begun = l.tag, true
+		r.section = l.tag
+		r.begun = true
 	}
 }
 
@@ -265,7 +271,8 @@ func (r *printedReader) tabulated(text []byte, sink formats.Sink) bool {
 	if !is {
 		return false
 	}
-	at, own := r.end, false
+	at := r.end
+	own := false
 	if counter != nil {
 		if at, own = r.place(counter, &l); !own {
 			return false
@@ -327,7 +334,8 @@ func (r *printedReader) record(l *printedLine, at float64, own bool, sink format
 			if !keep {
 				continue
 			}
-			v.name, key = v.name+suffix, key+suffix
+			v.name = v.name + suffix
+			key = key + suffix
 		}
 		if !n.Keys.Known[key] && len(n.Keys.Known) >= v.limit() {
 			n.Keys.Dropped++

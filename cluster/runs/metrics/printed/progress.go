@@ -45,7 +45,8 @@ const maxRest = 8 << 10
 // if it does not.
 func (t *Tracker) Read(text []byte, skipped bool, epochs int) {
 	if skipped {
-		t.holes, t.rest = true, nil
+		t.holes = true
+		t.rest = nil
 	}
 	text = append(t.rest, text...)
 	for len(text) > 0 {
@@ -116,7 +117,8 @@ func (t *Tracker) dropRemark(s sign, line []byte) {
 // named takes a line that names an epoch.
 func (t *Tracker) named(s sign, epochs int) {
 	if t.epoch == 0 && !t.numbered { // the first one tells
-		t.zero, t.one = s.epoch == 0 || s.certain, s.epoch == 1 && !t.holes
+		t.zero = s.epoch == 0 || s.certain
+		t.one = s.epoch == 1 && !t.holes
 	}
 	epoch := s.epoch
 	mayCountFromZero := s.fromZero && !t.one && (epochs == 0 || s.epoch < epochs)
@@ -143,7 +145,8 @@ func (t *Tracker) named(s sign, epochs int) {
 		if t.epoch == 0 && t.bar.part() == 1 { // that bar counted something else, such as images
 			t.fraction = 0
 		}
-		t.epoch, t.inner = epoch, 0
+		t.epoch = epoch
+		t.inner = 0
 	}
 	t.exact = t.exact || s.exact
 	t.epochs = all
@@ -181,7 +184,8 @@ func (t *Tracker) alone(bar counted) {
 	switch {
 	case t.inside || bar.all < t.bar.all:
 	case bar.all == t.bar.all && bar.done < t.bar.done:
-		t.inside, t.fraction = true, 0
+		t.inside = true
+		t.fraction = 0
 	default:
 		t.bar = bar
 		t.grow(bar.part())
@@ -223,7 +227,8 @@ func (p Progress) After(done float64) Progress {
 		p.Epoch += int(done)
 	}
 	if rest := float64(p.Epochs); rest > 0 {
-		p.Epochs, p.Fraction = int(done+rest), (done+p.Fraction*rest)/(done+rest)
+		p.Epochs = int(done + rest)
+		p.Fraction = (done + p.Fraction*rest) / (done + rest)
 	}
 	return p
 }

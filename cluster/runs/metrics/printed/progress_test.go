@@ -113,7 +113,8 @@ func TestProgressOfWholeRuns(t *testing.T) {
 			var tr Tracker
 			before := 0.0
 			for i := range epochs * (steps + 1) {
-				e, s := i/(steps+1), i%(steps+1)
+				e := i / (steps + 1)
+				s := i % (steps + 1)
 				for text := []byte(line(e, s)); len(text) > 0; text = text[min(piece, len(text)):] {
 					tr.Read(text[:min(piece, len(text))], false, epochs)
 				}

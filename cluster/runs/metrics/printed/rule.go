@@ -123,18 +123,23 @@ func parseLinePattern(line string) (linePattern, error) {
 		number = rulePlain
 	}
 	out.WriteString("^")
-	previous, end := skipToken, 0
+	previous := skipToken
+	end := 0
 	for _, m := range ruleToken().FindAllStringSubmatchIndex(line, -1) {
-		token, spaced := line[m[0]:m[1]], m[0] > end
-		kind, pattern := signToken, regexp.QuoteMeta(token)
+		token := line[m[0]:m[1]]
+		spaced := m[0] > end
+		kind := signToken
+		pattern := regexp.QuoteMeta(token)
 		switch {
 		case m[2] >= 0:
-			kind, pattern = skipToken, ""
+			kind = skipToken
+			pattern = ""
 		case m[4] >= 0:
 			if previous == numberToken && !spaced {
 				return p, message.Err("rules.adjacent")
 			}
-			kind, pattern = numberToken, strings.ReplaceAll(ruleForms, "N", number)
+			kind = numberToken
+			pattern = strings.ReplaceAll(ruleForms, "N", number)
 			p.names = append(p.names, placeholderName(line[max(m[6], 0):max(m[7], 0)]))
 		case m[8] >= 0:
 			kind = wordToken
@@ -144,7 +149,8 @@ func parseLinePattern(line string) (linePattern, error) {
 		}
 		out.WriteString(separator(previous, kind, spaced || end == 0, line[max(end, 1)-1], token[0]))
 		out.WriteString(pattern)
-		previous, end = kind, m[1]
+		previous = kind
+		end = m[1]
 	}
 	if previous == wordToken && line[end-1] < utf8.RuneSelf {
 		out.WriteString(`\b`)

@@ -105,17 +105,21 @@ func (r *ruledReader) locate(m RuleMatch) formats.Point {
 // emit passes on a ruled value. Without a declared position it has the guessed one, or its ordinal.
 func (r *ruledReader) emit(name string, p formats.Point, value float64) {
 	r.counts[name]++
-	p.Value, p.Wall = value, formats.NoTime()
+	p.Value = value
+	p.Wall = formats.NoTime()
 	switch at := r.guessedPosition(); {
 	case formats.Finite(p.Step):
 	case formats.Finite(p.Epoch):
 		p.Step = p.Epoch
 	case !formats.Finite(at):
-		p.Step, p.Counter = float64(r.counts[name]), name
+		p.Step = float64(r.counts[name])
+		p.Counter = name
 	case at == r.guessedAt:
-		p.Step, p.Epoch = r.guessedStep, r.guess.epoch
+		p.Step = r.guessedStep
+		p.Epoch = r.guess.epoch
 	default:
-		p.Step, p.Epoch = at, r.guess.epoch
+		p.Step = at
+		p.Epoch = r.guess.epoch
 	}
 	r.sink(name, p)
 }
@@ -129,7 +133,8 @@ func (r *ruledReader) guessedPosition() float64 {
 }
 
 func (r *ruledReader) notePosition(_ string, p formats.Point) {
-	r.guessedStep, r.guessedAt = p.Step, r.guessedPosition()
+	r.guessedStep = p.Step
+	r.guessedAt = r.guessedPosition()
 }
 
 // guessed passes on a guessed point at the declared position, unless a rule reads its series.
@@ -138,11 +143,13 @@ func (r *ruledReader) guessed(name string, p formats.Point) {
 	if formats.Finite(r.declared.Epoch) {
 		p.Epoch = r.declared.Epoch
 		if !formats.Finite(r.guessedAt) {
-			p.Step, p.Counter = p.Epoch, ""
+			p.Step = p.Epoch
+			p.Counter = ""
 		}
 	}
 	if formats.Finite(r.declared.Step) {
-		p.Step, p.Counter = r.declared.Step, ""
+		p.Step = r.declared.Step
+		p.Counter = ""
 	}
 	if !slices.Contains(r.names, name) {
 		r.sink(name, p)

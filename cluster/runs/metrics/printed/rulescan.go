@@ -57,7 +57,8 @@ func (s *RuleScanner) Scan(data []byte) {
 // values are averages of a few batches, unless the bar has moved on to another epoch or step.
 func (s *RuleScanner) endVersion() {
 	text := s.rest
-	s.rest, s.skips = s.rest[:0], false
+	s.rest = s.rest[:0]
+	s.skips = false
 	if bytes.IndexByte(text, '\x1b') >= 0 || bytes.IndexByte(text, '\b') >= 0 {
 		text = escapes().ReplaceAll(text, nil)
 	}
@@ -106,11 +107,14 @@ func (s *RuleScanner) report() {
 		switch {
 		case c.found != nil && c.last():
 			matches = append(matches, *c.found)
-			c.next, c.earlier = 0, nil
+			c.next = 0
+			c.earlier = nil
 		case c.found != nil:
-			c.next, c.earlier = c.next+1, c.found.Values
+			c.next = c.next + 1
+			c.earlier = c.found.Values
 		case c.restart != nil:
-			c.next, c.earlier = 1, c.restart
+			c.next = 1
+			c.earlier = c.restart
 		}
 		c.found, c.restart = nil, nil
 	}

@@ -110,12 +110,14 @@ func scanLine(text []byte, words lexicon) printedLine {
 		if skip < 0 {
 			break
 		}
-		gap, start := text[at:at+skip], at+skip
+		gap := text[at : at+skip]
+		start := at + skip
 		if len(bytes.Trim(gap, " -")) > 0 {
 			s.previous = nil
 		}
 		if string(gap) != " " || len(s.phrase) == 0 {
-			s.phrase, s.begin = s.phrase[:0], start
+			s.phrase = s.phrase[:0]
+			s.begin = start
 		}
 		at = wordEnd(text, start)
 		w := words.word(text[start:at])
@@ -127,7 +129,10 @@ func scanLine(text []byte, words lexicon) printedLine {
 			s.ofClass = true
 		}
 		if n := s.value(w, text[at:]); n > 0 {
-			s.phrase, s.previous, s.subject, s.related = s.phrase[:0], nil, nil, false
+			s.phrase = s.phrase[:0]
+			s.previous = nil
+			s.subject = nil
+			s.related = false
 			at += n
 			continue
 		}
@@ -170,16 +175,19 @@ func (s *lineScanner) word(w *word, start, end int) {
 		s.trailing = s.split == "" && s.latest == "" && start > 0 && bytes.ContainsAny(s.text[start-1:start], `=(['"`)
 		s.split = w.split
 		if len(s.values) == 0 {
-			s.tag, s.tagEnd = w.split, end
+			s.tag = w.split
+			s.tagEnd = end
 		}
 	case s.previous != nil && s.previous.lower == "class" && !w.result && !w.summarizes():
 		s.ofClass = true
 	case w.role == rolePrepos:
 		s.related = s.subject != nil
 	case w.result:
-		s.subject, s.related = w, false
+		s.subject = w
+		s.related = false
 	}
-	s.phrase, s.previous = append(s.phrase, w), w
+	s.phrase = append(s.phrase, w)
+	s.previous = w
 }
 
 // value reads the number after a word and returns its length, or 0 if the word names no number.
@@ -198,7 +206,10 @@ func (s *lineScanner) value(w *word, rest []byte) int {
 	if m == nil {
 		return 0
 	}
-	remark, separator, number, after := m[1], m[2], m[3], rest[len(m[0]):]
+	remark := m[1]
+	separator := m[2]
+	number := m[3]
+	after := rest[len(m[0]):]
 	startsWord := len(after) > 0 && after[0] < unicode.MaxASCII && unicode.IsLetter(rune(after[0]))
 	if bytes.HasPrefix(after, []byte("%|")) || startsWord || (len(after) > 0 && bytes.ContainsAny(after[:1], ":/_")) {
 		return 0 // a progress bar, 10:00:00, 3/10, 5s
@@ -216,7 +227,9 @@ func (s *lineScanner) value(w *word, rest []byte) int {
 		if split := formats.SplitIn(w.text); split != "" {
 			s.word(s.words.word([]byte(split)), 0, len(s.text)-len(rest))
 		}
-		w, before, s.previous = s.subject, s.phrase[:max(slices.Index(s.phrase, s.subject), 0)], nil
+		w = s.subject
+		before = s.phrase[:max(slices.Index(s.phrase, s.subject), 0)]
+		s.previous = nil
 	case separator == nil && !w.result && !strings.HasSuffix(w.lower, "lr"), w.split != "" && !v.decimal:
 		return 0
 	}
@@ -227,7 +240,8 @@ func (s *lineScanner) value(w *word, rest []byte) int {
 	v.value, _ = formats.ParseValue(bytes.ReplaceAll(number, []byte(","), nil), false)
 	v.average = v.value
 	v.places = decimalPlaces(number)
-	v.from, v.to = len(s.text)-len(rest), len(s.text)-len(after)
+	v.from = len(s.text) - len(rest)
+	v.to = len(s.text) - len(after)
 	if m[5] != nil {
 		v.average, _ = formats.ParseValue(m[5], false)
 		v.places = decimalPlaces(m[5])
@@ -270,7 +284,8 @@ func (s *lineScanner) repeatsBest(w *word) bool {
 	is := s.best || w.role == roleBest || (followsMax && w.result)
 	if is && w.role != roleCounter {
 		s.allBest = s.allBest || (s.best && len(s.values) == 0)
-		s.best, s.pastBest = false, true
+		s.best = false
+		s.pastBest = true
 	}
 	return is
 }
@@ -279,7 +294,9 @@ func (s *lineScanner) repeatsBest(w *word) bool {
 // whether the split directly precedes that name, as in "Val Loss".
 func (s *lineScanner) name(v *printedValue, w *word, before []*word, remark string) (adjacent bool) {
 	const mostQualifiers = 2
-	v.name, v.result, v.loss = w.text, w.result, w.loss
+	v.name = w.text
+	v.result = w.result
+	v.loss = w.loss
 	first := len(before)
 	for first > 0 && len(before)-first < mostQualifiers && before[first-1].qualifies() {
 		first--
@@ -295,7 +312,8 @@ func (s *lineScanner) name(v *printedValue, w *word, before []*word, remark stri
 		} else {
 			v.name = strings.TrimSuffix(q.text, ".") + "_" + v.name
 		}
-		v.result, v.loss = true, v.loss || q.loss
+		v.result = true
+		v.loss = v.loss || q.loss
 		v.special = v.special || (!q.result && !q.summarizes())
 	}
 	const longestRemark = 12
@@ -309,7 +327,8 @@ func (s *lineScanner) name(v *printedValue, w *word, before []*word, remark stri
 	}
 	if v.score() {
 		s.findLabel()
-		v.label, v.weak = s.label, s.weak
+		v.label = s.label
+		v.weak = s.weak
 	}
 	previous := s.previous
 	if first < len(before) || previous == nil {
@@ -333,7 +352,8 @@ func (s *lineScanner) findLabel() {
 		return
 	}
 	parts := bytes.Fields(slices.Concat(m[1], m[2]))
-	s.label, s.weak = string(bytes.Join(parts, []byte("_"))), m[1] == nil
+	s.label = string(bytes.Join(parts, []byte("_")))
+	s.weak = m[1] == nil
 	for _, part := range parts {
 		if w := s.words.word(part); !w.qualifies() || w.result || w.summarizes() || formats.SplitIn(w.text) != "" {
 			s.label = ""
@@ -349,7 +369,8 @@ func (s *lineScanner) add(v printedValue, adjacent bool) {
 	case adjacent:
 		v.name = formats.Qualified(s.split, "_", name)
 		if len(s.values) == 0 {
-			s.tag, s.tagEnd = "", 0
+			s.tag = ""
+			s.tagEnd = 0
 		}
 	case s.split != s.tag && (formats.Worth(name) <= formats.Worthless || s.tag != ""): // not a trailing learning rate
 		v.name = formats.Qualified(s.split, "/", name)

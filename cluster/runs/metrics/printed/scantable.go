@@ -83,7 +83,8 @@ func (t *printedTable) head(text []byte, words lexicon) bool {
 		return false
 	}
 	if t.rounded && next.separator == '|' {
-		t.rounded, t.columns = false, nil
+		t.rounded = false
+		t.columns = nil
 		return false
 	}
 	results := 0
@@ -99,7 +100,8 @@ func (t *printedTable) head(text []byte, words lexicon) bool {
 		}
 		w := words.word(bytes.ReplaceAll(cell, []byte(" "), []byte("_")))
 		if _, number := formats.ParseValue(cell, false); number || len(cell) == 0 || w.lower == "info" || bytes.ContainsAny(cell[len(cell)-1:], ":]-") {
-			next.columns, results = nil, 0 // a logger's prefix ends here
+			next.columns = nil // a logger's prefix ends here
+			results = 0
 			continue
 		}
 		if name := map[string]string{"P": "precision", "R": "recall"}[w.text]; name != "" {
@@ -171,7 +173,8 @@ var cocoLine = sync.OnceValue(func() *regexp.Regexp {
 func (t *printedTable) coco(text []byte) (l printedLine, is bool) {
 	if end := bytes.TrimRight(text, "*: "); bytes.HasSuffix(end, []byte("bbox")) || bytes.HasSuffix(end, []byte("segm")) || bytes.HasSuffix(end, []byte("keypoints")) {
 		if m := cocoTask().FindSubmatch(text); m != nil {
-			t.task, t.rounded = strings.TrimPrefix(string(m[2])+"_", "bbox_"), m[1] != nil
+			t.task = strings.TrimPrefix(string(m[2])+"_", "bbox_")
+			t.rounded = m[1] != nil
 		}
 	}
 	if !bytes.Contains(text, []byte(") @[")) {

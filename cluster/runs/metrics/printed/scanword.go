@@ -81,7 +81,8 @@ func newWord(text string) *word {
 	w.loss = w.result && (metricname.IsLoss(text) || strings.Contains(w.lower, "loss"))
 	switch {
 	case strings.Count(text, "_") >= 2 && !strings.ContainsFunc(text, unicode.IsLower), strings.HasSuffix(text, ".py"):
-		w.role, w.result = roleSetting, false
+		w.role = roleSetting
+		w.result = false
 	case slices.ContainsFunc(formats.Words(w.lower), func(part string) bool { return roles()[part] == roleBest }):
 		w.role = roleBest
 	}

@@ -137,14 +137,18 @@ func readSign(line []byte) (s sign, ok bool) {
 	if c, is := pair(epochOf(), line); is {
 		s.epoch, s.epochs = int(c.done), int(c.all)
 		if epochRich().Match(line) {
-			s.epochs, s.fromZero, s.certain = s.epochs+1, true, true
+			s.epochs = s.epochs + 1
+			s.fromZero = true
+			s.certain = true
 		}
 	} else if c, is := pair(epochFirst(), line); is {
 		s.epoch, s.epochs = int(c.done), int(c.all)
 	} else if m := epochBracket().FindSubmatch(line); m != nil {
-		s.epoch, s.fromZero = number(m[2]), len(m[1]) == 0 && !bytes.Contains(line, []byte("]("))
+		s.epoch = number(m[2])
+		s.fromZero = len(m[1]) == 0 && !bytes.Contains(line, []byte("]("))
 	} else if m := epochAlone().FindSubmatch(line); m != nil && string(m[2]) != "%" && !isPerEpoch(line, m[0]) {
-		s.epoch, s.fromZero = number(m[1]), bytes.HasPrefix(m[2], []byte(":"))
+		s.epoch = number(m[1])
+		s.fromZero = bytes.HasPrefix(m[2], []byte(":"))
 		if len(m[2]) > 0 && m[2][0] == '.' { // the number of completed epochs
 			part, _ := strconv.ParseFloat(string(m[2]), 64)
 			if part == 0 && s.epoch > 0 {
@@ -152,7 +156,8 @@ func readSign(line []byte) (s sign, ok bool) {
 			} else {
 				s.epoch++
 			}
-			s.exact, s.bar = true, counted{done: part, all: 1}
+			s.exact = true
+			s.bar = counted{done: part, all: 1}
 		}
 	}
 	if s.epoch >= 0 && s.bar.all == 0 {

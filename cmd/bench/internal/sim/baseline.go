@@ -64,7 +64,8 @@ func (m *machines) shadow(j Job) (time.Duration, []int) {
 
 func inOrder(t Trace, lab Lab, backfill bool) []time.Duration {
 	m := machines{Lab: lab, free: slices.Repeat([]int{lab.GPUs}, lab.Nodes)}
-	ends, coming := make([]time.Duration, len(t)), slices.Concat(t.submissions()...)
+	ends := make([]time.Duration, len(t))
+	coming := slices.Concat(t.submissions()...)
 	var queue []int
 	for len(coming)+len(m.running) > 0 {
 		now := never
@@ -89,7 +90,9 @@ func inOrder(t Trace, lab Lab, backfill bool) []time.Duration {
 			if spare != nil && (!backfill || slices.Max(m.free) == 0) {
 				return false
 			}
-			j, limit, free := t[i], never, slices.Clone(m.free)
+			j := t[i]
+			limit := never
+			free := slices.Clone(m.free)
 			if j.Limit > 0 {
 				limit = now + j.Limit
 			}
@@ -100,7 +103,9 @@ func inOrder(t Trace, lab Lab, backfill bool) []time.Duration {
 			p, fits := m.bestFit(j, free)
 			switch {
 			case fits:
-				p.end, p.limit, ends[i] = now+j.Run, limit, now+j.Run
+				p.end = now + j.Run
+				p.limit = limit
+				ends[i] = now + j.Run
 				m.running = append(m.running, p)
 				p.add(m.free, -1)
 				if outlasts {

@@ -124,7 +124,8 @@ func (c *cluster) do(by string, command fsm.Command) fsm.Result {
 func (c *cluster) found() {
 	for i := range c.lab.Nodes {
 		name := fmt.Sprintf("gpu%04d", i)
-		n, h := fsm.Node{ID: name, Name: name}, sched.Health{Node: name}
+		n := fsm.Node{ID: name, Name: name}
+		h := sched.Health{Node: name}
 		for g := range c.lab.GPUs {
 			uuid := fmt.Sprint(name, "-", g)
 			n.GPUs, h.GPUs = append(n.GPUs, fsm.GPU{UUID: uuid, Index: g, Memory: 24 << 30}), append(h.GPUs, sched.GPUHealth{UUID: uuid, State: sched.StateOK})
@@ -157,7 +158,8 @@ func (c *cluster) submit(jobs []int) {
 		spec.TimeLimit = fsm.Duration(j.Limit)
 	}
 	for _, i := range jobs {
-		c.jobs, c.left[i] = append(c.jobs, i), c.trace[i].Run
+		c.jobs = append(c.jobs, i)
+		c.left[i] = c.trace[i].Run
 		if c.NoHistory {
 			spec.Project = fmt.Sprint("job", i)
 			c.do(spec.Project, &fsm.Submit{Spec: spec})
@@ -235,7 +237,9 @@ func (c *cluster) estimate(id uint64) {
 	}
 	sample := Estimate{Job: c.jobs[id]}
 	if e := sched.Why(c.input(), id).Estimate; e.Known() && !e.Latest.IsZero() {
-		sample.Known, sample.Earliest, sample.Latest = true, e.Earliest.Sub(epoch()), e.Latest.Sub(epoch())
+		sample.Known = true
+		sample.Earliest = e.Earliest.Sub(epoch())
+		sample.Latest = e.Latest.Sub(epoch())
 	}
 	c.outcome.Estimates = append(c.outcome.Estimates, sample)
 }

@@ -101,16 +101,20 @@ func countEstimates(t Trace, o Outcome) (n Estimates) {
 // Measure computes the figures of an outcome.
 func Measure(t Trace, lab Lab, o Outcome) Figures {
 	f := Figures{SingleWait: map[string]float64{}, Pauses: o.Pauses, Estimates: countEstimates(t, o)}
-	ends, count, first := o.Ends, float64(len(t)), never
+	ends := o.Ends
+	count := float64(len(t))
+	first := never
 	var waits []float64
 	var work float64
 	for i, j := range t {
 		waits, f.Ends = append(waits, (ends[i]-j.Submit-j.Run).Seconds()), append(f.Ends, ends[i].Seconds())
 		f.MeanWait += waits[i] / count
 		untilStart := (o.Starts[i] - j.Submit).Seconds()
-		f.MeanFirstWait, f.LongestFirstWait = f.MeanFirstWait+untilStart/count, max(f.LongestFirstWait, untilStart)
+		f.MeanFirstWait = f.MeanFirstWait + untilStart/count
+		f.LongestFirstWait = max(f.LongestFirstWait, untilStart)
 		f.Slowdown += max(1, float64(ends[i]-j.Submit)/float64(max(j.Run, slowdownBound))) / count
-		work, first = work+float64(j.Run)*float64(j.GPUs), min(first, j.Submit)
+		work = work + float64(j.Run)*float64(j.GPUs)
+		first = min(first, j.Submit)
 	}
 	singles := map[string]float64{}
 	for _, jobs := range t.submissions() {
@@ -122,7 +126,8 @@ func Measure(t Trace, lab Lab, o Outcome) Figures {
 	}
 	slices.Sort(waits)
 	f.P95Wait, f.LongestWait = waits[(len(waits)*95+99)/100-1], waits[len(waits)-1]
-	f.MeanDelay, f.LongestDelay = f.MeanWait, f.LongestWait
+	f.MeanDelay = f.MeanWait
+	f.LongestDelay = f.LongestWait
 	f.Lost = o.Lost * float64(time.Second) / max(1, work)
 	f.GPUUse = work / float64(lab.Nodes*lab.GPUs) / float64(max(1, slices.Max(ends)-first))
 	return f

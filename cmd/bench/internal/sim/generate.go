@@ -38,7 +38,8 @@ type Workload struct {
 // Generate returns a trace in which eight users submit at random times. Each time limit is twice
 // the run time, or twice the central run time in a sweep.
 func (w Workload) Generate(lab Lab, seed uint64) Trace {
-	r, quantiles := rand.New(rand.NewPCG(seed, 1)), strings.Fields(runTimes)[1:]
+	r := rand.New(rand.NewPCG(seed, 1))
+	quantiles := strings.Fields(runTimes)[1:]
 	sizes := []int{1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 2, 2, 2, 4, 4, 4, 8, 8}
 	var trace Trace
 	var at time.Duration
@@ -57,7 +58,8 @@ func (w Workload) Generate(lab Lab, seed uint64) Trace {
 			if count > 1 {
 				j.Run = (run / 100 * time.Duration(80+r.IntN(41))).Round(time.Second)
 			}
-			trace, work = append(trace, j), work+float64(j.Run)*float64(j.GPUs)
+			trace = append(trace, j)
+			work = work + float64(j.Run)*float64(j.GPUs)
 		}
 	}
 	stretch := work / float64(lab.Nodes*lab.GPUs) / w.Load / float64(at)
@@ -111,10 +113,13 @@ func (s Shares) Apply(t Trace, seed uint64) Trace {
 	var limited bool
 	return t.with(func(j *Job) {
 		if j.Submit != first.Submit || j.User != first.User {
-			first, limited = *j, r.Float64() < s.Limits
-			first.Resumable, first.Progress = r.Float64() < s.Resumable, r.Float64() < s.Progress
+			first = *j
+			limited = r.Float64() < s.Limits
+			first.Resumable = r.Float64() < s.Resumable
+			first.Progress = r.Float64() < s.Progress
 		}
-		j.Resumable, j.Progress = first.Resumable, first.Progress
+		j.Resumable = first.Resumable
+		j.Progress = first.Progress
 		if !limited {
 			j.Limit = 0
 		}

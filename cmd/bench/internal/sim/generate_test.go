@@ -21,7 +21,8 @@ func TestTheEmbeddedDataParses(t *testing.T) {
 }
 
 func TestRealArrivalsHaveTheLoad(t *testing.T) {
-	lab, w := Lab{4, 4}, Workload{Load: 0.8, Longest: 48 * time.Hour}
+	lab := Lab{4, 4}
+	w := Workload{Load: 0.8, Longest: 48 * time.Hour}
 	trace := w.Sample(lab, 1)
 	var work time.Duration
 	for i, j := range trace {

@@ -40,7 +40,8 @@ func TestAPauseCostsTwoMinutes(t *testing.T) {
 				{Run: day, GPUs: gpus, User: "ana", Resumable: c.resumable, Progress: true},
 				{Submit: c.submit, Run: 5 * m, Limit: 10 * m, GPUs: 1, User: "bob"},
 			}
-			o, delay := play(t, trace, c.lab, c.options), time.Duration(c.pauses)*7*m
+			o := play(t, trace, c.lab, c.options)
+			delay := time.Duration(c.pauses) * 7 * m
 			if !slices.Equal(o.Starts, []time.Duration{0, c.start}) || !slices.Equal(o.Ends, []time.Duration{day + delay, c.start + 5*m}) {
 				t.Errorf("starts %v, ends %v", o.Starts, o.Ends)
 			}
@@ -78,14 +79,16 @@ func TestPausesConserveWork(t *testing.T) {
 // Two small traces vary much more than the thirty used in the manual, so the bound is loose.
 func TestTimeSlicingShortensWaitsWithoutLimits(t *testing.T) {
 	needs.Slow(t)
-	lab, w := Lab{2, 8}, Workload{Jobs: 400, Load: 0.9, Longest: 48 * time.Hour}
+	lab := Lab{2, 8}
+	w := Workload{Jobs: 400, Load: 0.9, Longest: 48 * time.Hour}
 	shares := Shares{Resumable: 0.8, Progress: 0.7}
 	traces := []Trace{shares.Apply(w.Generate(lab, 1), 1), shares.Apply(w.Sample(lab, 2), 2)}
 	rows, err := Play(t.Context(), traces, lab, Policies(Options{}))
 	if err != nil {
 		t.Fatal(err)
 	}
-	ratio, loss := rows[2].Mean(meanWait)/rows[0].Mean(meanWait), rows[2].average(lost)
+	ratio := rows[2].Mean(meanWait) / rows[0].Mean(meanWait)
+	loss := rows[2].average(lost)
 	if t.Logf("mean delay %.2f of EASY's, %.2f %% of GPU time lost", ratio, 100*loss); ratio > 0.6 || loss >= 0.02 {
 		t.Fail()
 	}

@@ -110,7 +110,10 @@ func (r Row) average(figure func(Figures) float64) (mean float64) {
 func (r Row) Estimates() (all Estimates) {
 	for _, f := range r.Traces {
 		e := f.Estimates
-		all.Unknown, all.Before, all.Within, all.After = all.Unknown+e.Unknown, all.Before+e.Before, all.Within+e.Within, all.After+e.After
+		all.Unknown = all.Unknown + e.Unknown
+		all.Before = all.Before + e.Before
+		all.Within = all.Within + e.Within
+		all.After = all.After + e.After
 		all.Widths, all.Waits = append(all.Widths, e.Widths...), append(all.Waits, e.Waits...)
 	}
 	return all
@@ -137,7 +140,9 @@ func lost(f Figures) float64          { return f.Lost }
 // RatioError returns the standard error of the ratio of a figure's means, based on its spread over
 // the traces. It requires at least two traces.
 func (r Row) RatioError(to Row, figure func(Figures) float64) float64 {
-	ratio, n, squares := r.Mean(figure)/to.Mean(figure), float64(len(r.Traces)), 0.0
+	ratio := r.Mean(figure) / to.Mean(figure)
+	n := float64(len(r.Traces))
+	squares := 0.0
 	for i, f := range r.Traces {
 		off := math.Log(positive(figure(f)) / positive(figure(to.Traces[i])) / ratio)
 		squares += off * off

@@ -91,7 +91,8 @@ func possible(t *testing.T, trace Trace, lab Lab) {
 		}
 		ends := o.Ends
 		for i, j := range trace {
-			start, used := ends[i]-j.Run, 0
+			start := ends[i] - j.Run
+			used := 0
 			for k, other := range trace {
 				if ends[k]-other.Run <= start && start < ends[k] {
 					used += other.GPUs
@@ -125,7 +126,8 @@ func TestThePlannerDoesNotSeeRunTimes(t *testing.T) {
 	}
 	// Double the run time of every job that is unfinished at some moment. The schedule up to that
 	// moment must not change.
-	moment, longer := trace[150].Submit, slices.Clone(trace)
+	moment := trace[150].Submit
+	longer := slices.Clone(trace)
 	for i := range longer {
 		if first.Ends[i] > moment {
 			longer[i].Run = longer[i].Limit

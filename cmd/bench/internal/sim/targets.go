@@ -28,7 +28,9 @@ func scenarios() []scenario {
 	for _, limits := range []int{0, 25, 50, 75, 100} {
 		s := scenario{name: fmt.Sprint("l", limits), Shares: Shares{Limits: float64(limits) / 100}, mean: 1.1, longest: 1.1}
 		reporting := s
-		reporting.name, reporting.Progress, reporting.estimates = s.name+"p", 0.7, limits == 0 || limits == 100
+		reporting.name = s.name + "p"
+		reporting.Progress = 0.7
+		reporting.estimates = limits == 0 || limits == 100
 		all = append(all, s, reporting)
 	}
 	return all
@@ -60,7 +62,8 @@ type assessment struct {
 
 // assess plays the chosen scenarios on the same generated traces.
 func (c *Config) assess(ctx context.Context, chosen []scenario) (*assessment, error) {
-	a, base := &assessment{}, c.generate()
+	a := &assessment{}
+	base := c.generate()
 	for _, s := range chosen {
 		o := c.Options
 		if !s.estimates {
@@ -134,13 +137,15 @@ func (a *assessment) print(to io.Writer, mixed bool) error {
 		}
 		fmt.Fprintf(&b, "\t%.0f\t%.2f %%", r.cvlab.average(func(f Figures) float64 { return float64(f.Pauses) }), 100*r.cvlab.average(lost))
 		for from := 0; mixed && from < 2; from++ {
-			own, easy := r.cvlab.everyOther(from), r.easy.everyOther(from)
+			own := r.cvlab.everyOther(from)
+			easy := r.easy.everyOther(from)
 			fmt.Fprintf(&b, "\t(%.2f, %.2f)", own.Mean(meanWait)/easy.Mean(meanWait), own.Mean(longestWait)/easy.Mean(longestWait))
 		}
 	}
 	b.WriteString("\n\nscenario\tfigure\tmeasured\ttarget\tresult\n")
 	for _, t := range a.targets {
-		value, verdict := strconv.FormatFloat(t.Value, 'f', 3, 64), "missed"
+		value := strconv.FormatFloat(t.Value, 'f', 3, 64)
+		verdict := "missed"
 		if t.Error > 0 {
 			value += fmt.Sprintf(" ± %.3f", t.Error)
 		}

@@ -12,7 +12,8 @@ import (
 
 func configure(t *testing.T, args string) (*Config, error) {
 	t.Helper()
-	c, flags := &Config{}, pflag.NewFlagSet("sim", pflag.ContinueOnError)
+	c := &Config{}
+	flags := pflag.NewFlagSet("sim", pflag.ContinueOnError)
 	c.AddFlags(flags)
 	if err := flags.Parse(strings.Fields(args)); err != nil {
 		t.Fatal(err)
@@ -35,7 +36,9 @@ func TestInvalidFlagsAreNamed(t *testing.T) {
 
 func TestTargetsAreJudged(t *testing.T) {
 	row := func(mean, longest float64) Row { return Row{Traces: []Figures{{MeanWait: mean, LongestWait: longest}}} }
-	all, easy, sliced := scenarios(), row(100, 1000), row(40, 1300)
+	all := scenarios()
+	easy := row(100, 1000)
+	sliced := row(40, 1300)
 	sliced.Traces[0].Lost = 0.02
 	o := Outcome{Starts: []time.Duration{9, 10, 20, 21, 15}}
 	for job := range o.Starts {

@@ -66,9 +66,11 @@ func (t Trace) submissions() (all [][]int) {
 	var before Job
 	for _, i := range order {
 		j := t[i]
-		j.Run, j.Progress = 0, false
+		j.Run = 0
+		j.Progress = false
 		if j != before || len(all[len(all)-1]) == fsm.MaxBatch {
-			all, before = append(all, nil), j
+			all = append(all, nil)
+			before = j
 		}
 		all[len(all)-1] = append(all[len(all)-1], i)
 	}
@@ -93,7 +95,8 @@ func ReadTrace(r io.Reader, lab Lab) (Trace, error) {
 	if i := strings.IndexAny(text, ",;\t"); i >= 0 {
 		rows.Comma = rune(text[i])
 	}
-	rows.FieldsPerRecord, rows.TrimLeadingSpace = -1, rows.Comma != '\t'
+	rows.FieldsPerRecord = -1
+	rows.TrimLeadingSpace = rows.Comma != '\t'
 	var header []string
 	var trace Trace
 	for {

@@ -94,7 +94,9 @@ func (c *cluster) publish(a *attempt) {
 // preempt makes an attempt save a checkpoint and exit, unless it finishes first.
 func (c *cluster) preempt(a *attempt) {
 	if a.end > c.now+saveTime {
-		c.left[a.job], a.end, a.class = a.left(c.now), c.now+saveTime, fsm.ClassPreempted
+		c.left[a.job] = a.left(c.now)
+		a.end = c.now + saveTime
+		a.class = fsm.ClassPreempted
 		a.report, a.saving = never, never
 		c.lose(a, saveTime)
 		c.publish(a)
@@ -121,7 +123,8 @@ func (c *cluster) withdrawPause(a *attempt) {
 
 // saved publishes the checkpoint of a pause, and ends the attempt if the pause is still wanted.
 func (c *cluster) saved(a *attempt) {
-	a.end, a.saving = a.end+saveTime, never
+	a.end = a.end + saveTime
+	a.saving = never
 	c.lose(a, saveTime)
 	c.publish(a)
 	for _, p := range a.Parts() {
@@ -132,7 +135,9 @@ func (c *cluster) saved(a *attempt) {
 			return
 		}
 	}
-	c.left[a.job], a.end, a.class = a.left(c.now), c.now, fsm.ClassPaused
+	c.left[a.job] = a.left(c.now)
+	a.end = c.now
+	a.class = fsm.ClassPaused
 	c.outcome.Pauses++
 }
 
@@ -164,14 +169,16 @@ func (c *cluster) report() {
 		}
 		i := slices.IndexFunc(commands, func(m *fsm.Measure) bool { return m.Node == a.Node })
 		if i < 0 {
-			i, commands = len(commands), append(commands, &fsm.Measure{Node: a.Node})
+			i = len(commands)
+			commands = append(commands, &fsm.Measure{Node: a.Node})
 		}
 		done := 1 - float64(a.left(c.now))/float64(c.trace[a.job].Run)
 		commands[i].Runs = append(commands[i].Runs, fsm.Measured{Token: a.Token, Results: fsm.Results{Fraction: done}})
 		if !a.reported && a.Number > 1 { // its progress shows that it did not start over
 			c.do(a.Node, &fsm.ReportResume{Token: a.Token, Node: a.Node, Verdict: fsm.VerdictResumed})
 		}
-		a.report, a.reported = c.now+reportEvery, true
+		a.report = c.now + reportEvery
+		a.reported = true
 	}
 	for _, m := range commands {
 		c.do(m.Node, m)

@@ -22,7 +22,8 @@ import (
 
 // Advice says how to go on after an error that does not say it itself, and where the manual says more; it begins with a new line.
 func Advice(err error) string {
-	text, place := nextStep(err), ""
+	text := nextStep(err)
+	place := ""
 	if refusal, ok := errors.AsType[*api.Error](err); ok {
 		place = refusal.Help
 	} else if own, ok := errors.AsType[*message.Error](err); ok {

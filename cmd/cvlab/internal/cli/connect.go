@@ -178,7 +178,8 @@ func sameServer(a, b string) bool {
 func HostPort(server string) (string, error) {
 	port := map[string]string{"http": "80", "https": "443"}
 	if !strings.Contains(server, "://") {
-		server, port = "http://"+server, map[string]string{"http": "8000"}
+		server = "http://" + server
+		port = map[string]string{"http": "8000"}
 	}
 	u, err := url.Parse(server)
 	if err != nil || u.Hostname() == "" || port[u.Scheme] == "" {

@@ -14,7 +14,8 @@ import (
 // DefaultToLatest lets a command that reads one run use the caller's newest if no ID is given on a
 // terminal. A script must still name the run, because another one may be submitted at any time.
 func (env *Env) DefaultToLatest(c *cobra.Command) *cobra.Command {
-	validate, run := c.Args, c.RunE
+	validate := c.Args
+	run := c.RunE
 	c.Args = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 && term.IsTerminal(env.Stdout) {
 			return nil

@@ -189,7 +189,8 @@ func (m matches) sweep(ctx context.Context) (uint64, error) {
 	unique := len(sweeps) == 1
 	if unique && m.total > len(m.list) {
 		q := m.query
-		q.Sweep, q.Limit = sweeps[0].ID, 1
+		q.Sweep = sweeps[0].ID
+		q.Limit = 1
 		page, err := m.c.Queue(ctx, q)
 		if err != nil {
 			return 0, err
@@ -212,7 +213,8 @@ func (m matches) sweepOfThatName(ctx context.Context) (uint64, error) {
 	var id uint64
 	for _, s := range all.Sweeps {
 		if s.Name == m.name {
-			id, ids = s.ID, append(ids, term.ID(s.ID))
+			id = s.ID
+			ids = append(ids, term.ID(s.ID))
 		}
 	}
 	switch len(ids) {

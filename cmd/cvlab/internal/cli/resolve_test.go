@@ -71,7 +71,8 @@ func (h *history) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		})
 		page := api.Queue{Experiments: found, Counts: map[fsm.Status]int{fsm.Completed: len(found)}}
 		if limit, err := strconv.Atoi(q.Get("limit")); err == nil && len(found) > limit {
-			page.Experiments, page.Next = found[:limit], "more"
+			page.Experiments = found[:limit]
+			page.Next = "more"
 		}
 		h.sent.Add(int64(len(page.Experiments)))
 		response = page

@@ -21,10 +21,12 @@ func (env *Env) ResolveSource(ctx context.Context, source string) (_ string, err
 	if !SourceHasName(source) {
 		return source, nil
 	}
-	prefix, resolve := "", env.ExperimentID
+	prefix := ""
+	resolve := env.ExperimentID
 	rest, ofSweep := strings.CutPrefix(strings.TrimSpace(source), spec.BestRun)
 	if ofSweep {
-		prefix, resolve = spec.BestRun, env.SweepID
+		prefix = spec.BestRun
+		resolve = env.SweepID
 	}
 	// 17.2 is a training of run 17, unless a run has that name.
 	if _, err := spec.ParseSource(source); err == nil {

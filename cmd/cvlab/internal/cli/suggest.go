@@ -128,10 +128,12 @@ func isTypo(word, name string) bool {
 		return spec.Nearest(word, []string{name}) != ""
 	}
 	for word != "" && name != "" && word[0] == name[0] {
-		word, name = word[1:], name[1:]
+		word = word[1:]
+		name = name[1:]
 	}
 	for word != "" && name != "" && word[len(word)-1] == name[len(name)-1] {
-		word, name = word[:len(word)-1], name[:len(name)-1]
+		word = word[:len(word)-1]
+		name = name[:len(name)-1]
 	}
 	swapped := len(word) == 2 && len(name) == 2 && word[0] == name[1] && word[1] == name[0]
 	return swapped || (len(word) <= 1 && len(name) <= 1)

@@ -160,7 +160,8 @@ func (s *Settings) UnmarshalYAML(file *yaml.Node) error {
 func (s *Settings) read(file *yaml.Node, above string) error {
 	table := s.Table()
 	for i := 0; i+1 < len(file.Content); i += 2 {
-		key, value := above+file.Content[i].Value, file.Content[i+1]
+		key := above + file.Content[i].Value
+		value := file.Content[i+1]
 		at := slices.IndexFunc(table, func(x Setting) bool { return x.Key == key })
 		switch {
 		case at < 0 && value.Kind == yaml.MappingNode && slices.ContainsFunc(table, func(x Setting) bool { return strings.HasPrefix(x.Key, key+".") }):

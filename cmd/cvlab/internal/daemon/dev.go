@@ -191,7 +191,9 @@ func printResults(ios *term.IO, list []api.Experiment) error {
 	best := slices.MaxFunc(list, func(a, b api.Experiment) int { return cmp.Compare(accuracy(a), accuracy(b)) })
 	t := term.NewTable(ios.Stdout, "ID", "PARAMETERS", "STATUS", ios.Text("cli.column_machine"), "DURATION", "BEST ACCURACY", "")
 	for _, e := range list {
-		took, score, mark := "-", "-", ""
+		took := "-"
+		score := "-"
+		mark := ""
 		if e.StartedAt != nil && e.EndedAt != nil {
 			took = fmt.Sprintf("%.1fs", e.EndedAt.Sub(*e.StartedAt).Seconds())
 		}

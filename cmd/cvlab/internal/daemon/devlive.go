@@ -37,17 +37,21 @@ func (d *devCluster) live(ctx context.Context, ios *term.IO, c *client.Client) e
 	fmt.Fprint(ios.Stdout, "Press Ctrl-C to stop the cluster.\n\n")
 
 	// On a terminal, the status line is rewritten in place, which keeps the link on the screen.
-	erase, end := "", "\n"
+	erase := ""
+	end := "\n"
 	if term.CanRedraw(ios.Stdout) {
-		erase, end = "\r\x1b[K", " "
+		erase = "\r\x1b[K"
+		end = " "
 	}
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
-	shown, exited := "", map[*devNode]bool{}
+	shown := ""
+	exited := map[*devNode]bool{}
 	for {
 		for _, n := range d.nodes {
 			if n.HasEnded() && !exited[n] {
-				exited[n], shown = true, ""
+				exited[n] = true
+				shown = ""
 				fmt.Fprintf(ios.Stdout, "%s%s exited. Restart it with:\n  %s\n", erase, n.name, n.again)
 			}
 		}

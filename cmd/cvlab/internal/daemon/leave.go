@@ -77,9 +77,11 @@ func leave(ctx context.Context, env *cli.Env, d machines.Departure, now bool) er
 	if d.DryRun {
 		return d.Preview(ctx, env.IO, l.c, l.here.Node)
 	}
-	drain, hint := l.c.Drain, " to finish. To checkpoint and move them now: cvlab machine leave --now"
+	drain := l.c.Drain
+	hint := " to finish. To checkpoint and move them now: cvlab machine leave --now"
 	if now {
-		drain, hint = l.c.DrainNow, " to stop"
+		drain = l.c.DrainNow
+		hint = " to stop"
 	}
 	if err := drain(ctx, l.here.Node); err != nil {
 		return err

@@ -208,7 +208,8 @@ func environmentFlags(flags []string, settings map[string]string) (map[string]st
 	for _, text := range flags {
 		name, dir, named := strings.Cut(text, "=")
 		if !named {
-			name, dir = worker.DefaultEnvironment, text
+			name = worker.DefaultEnvironment
+			dir = text
 		}
 		if name == "" || dir == "" || name == fsm.EnvironmentNone || strings.Contains(name, "/") {
 			return nil, exitcode.Usagef("Invalid --environment %q: expected DIRECTORY or NAME=DIRECTORY", text)

@@ -95,13 +95,18 @@ func runNode(ctx context.Context, env *cli.Env, f *config.NodeFlags, peer string
 		again, rejoin := errors.AsType[*node.Rejoin](err)
 		switch {
 		case rejoin:
-			o.Join, o.JoinToken, o.Replace, then = again.Peer, again.Token, true, nil
+			o.Join = again.Peer
+			o.JoinToken = again.Token
+			o.Replace = true
+			then = nil
 		case errors.Is(err, cluster.ErrMovesOn):
 			fmt.Fprintf(env.Stderr, "cvlab: %v\n", err)
 		case o.Replace && datadir.ReadJoinError(o.DataDir) != "" && ctx.Err() == nil:
 			// The join failed and the old cluster is back: go on in it, as before.
 			fmt.Fprintf(env.Stderr, "cvlab: %v; staying in the previous cluster\n", err)
-			o.Join, o.JoinToken, o.Replace = "", "", false
+			o.Join = ""
+			o.JoinToken = ""
+			o.Replace = false
 			if peer != "" {
 				return err // it was this command that wanted to join
 			}
@@ -111,7 +116,8 @@ func runNode(ctx context.Context, env *cli.Env, f *config.NodeFlags, peer string
 			if terr != nil {
 				return terr
 			}
-			o.Join, then = "", &node.Rejoin{Peer: peer, Token: token}
+			o.Join = ""
+			then = &node.Rejoin{Peer: peer, Token: token}
 		default:
 			return lastWords(env.IO, local.ExplainPortInUse(err, o.HTTP), o.DataDir)
 		}

@@ -69,7 +69,8 @@ func Plan(journal, from, to string, owner Owner) (*Move, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the data directory: %w", err)
 	}
-	m.Old, m.Mode = ownerOf(info), info.Mode()
+	m.Old = ownerOf(info)
+	m.Mode = info.Mode()
 	if m.From != m.To {
 		err = m.checkDestination()
 	}

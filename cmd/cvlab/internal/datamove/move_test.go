@@ -109,15 +109,19 @@ func TestMove(t *testing.T) {
 	for _, how := range []string{"in place", "renamed", "copied"} {
 		t.Run(how, func(t *testing.T) {
 			top := tempDir(t)
-			home, journal := top+"/home", top+"/journal"
+			home := top + "/home"
+			journal := top + "/journal"
 			from := usersNode(t, home)
 			before := describe(t, from)
-			to, beside := from, "../cache"
+			to := from
+			beside := "../cache"
 			switch how {
 			case "renamed":
-				to, beside = top+"/var/lib/cvlab", home+"/cache"
+				to = top + "/var/lib/cvlab"
+				beside = home + "/cache"
 			case "copied":
-				to, beside = disk(t, "1m")+"/cvlab", home+"/cache"
+				to = disk(t, "1m") + "/cvlab"
+				beside = home + "/cache"
 				must(t, os.Mkdir(to, 0o755))
 			}
 			copied := false
@@ -181,7 +185,8 @@ func TestMove(t *testing.T) {
 func TestAbort(t *testing.T) {
 	for _, cause := range []string{"full disk", "Ctrl-C"} {
 		t.Run(cause, func(t *testing.T) {
-			home, other := tempDir(t), disk(t, "1m")
+			home := tempDir(t)
+			other := disk(t, "1m")
 			from := usersNode(t, home)
 			before := describe(t, from)
 			ctx, cancel := context.WithCancel(t.Context())
@@ -226,7 +231,8 @@ func TestAReplacedSourceIsLeftAlone(t *testing.T) {
 }
 
 func TestPlanRefuses(t *testing.T) {
-	top, small := tempDir(t), disk(t, "4k")
+	top := tempDir(t)
+	small := disk(t, "4k")
 	from := usersNode(t, top+"/home")
 	refused := func(to, want string) {
 		t.Helper()
@@ -248,7 +254,8 @@ func TestPlanRefuses(t *testing.T) {
 // After a power cut at any point, the data is complete on the side that the journal names.
 func TestPowerLossDuringAMove(t *testing.T) {
 	d := powerloss.New(t)
-	from, to := d.Dir+"/home/cvlab", d.Dir+"/var/lib/cvlab"
+	from := d.Dir + "/home/cvlab"
+	to := d.Dir + "/var/lib/cvlab"
 	must(t, os.MkdirAll(from, 0o700), os.Mkdir(d.Dir+"/etc", 0o700), os.WriteFile(from+"/file", []byte("data"), 0o600),
 		os.Link(from+"/file", d.Dir+"/home/link"), os.Chown(from+"/file", ana, ana), os.Chown(from, ana, ana))
 	d.Settle()
@@ -312,7 +319,8 @@ func TestPowerLossAfterACopy(t *testing.T) {
 }
 
 func TestMoveWithoutFreeInodes(t *testing.T) {
-	top, to := disk(t, "8m,nr_inodes=200"), tempDir(t)+"/cvlab"
+	top := disk(t, "8m,nr_inodes=200")
+	to := tempDir(t) + "/cvlab"
 	from := usersNode(t, top+"/home")
 	datadir.ReserveInodes(from, nil)
 	exhaust := func() {

@@ -121,7 +121,8 @@ func (f *finder) registeredInCode() {
 		byFile[key] = append(byFile[key], c)
 	}
 	for _, key := range slices.Sorted(maps.Keys(byFile)) {
-		list, before := byFile[key], len(f.Datasets)
+		list := byFile[key]
+		before := len(f.Datasets)
 		for _, keep := range []func(candidate) bool{isChosen, isNamed} {
 			if slices.ContainsFunc(list, keep) {
 				list = slices.DeleteFunc(list, func(c candidate) bool { return !keep(c) })

@@ -72,7 +72,9 @@ func Find(s Submission, registered []Dataset) Result {
 	f.command = commandSources(s.Spec)
 	var places []ship.Place
 	if s.Code != nil {
-		places, f.shipped, f.origin = s.Code.Places(), s.Code.Shipped(), ship.OriginOf(s.Code.CodeSnapshot)
+		places = s.Code.Places()
+		f.shipped = s.Code.Shipped()
+		f.origin = ship.OriginOf(s.Code.CodeSnapshot)
 	}
 	mentions := spec.PathsOf(s.Spec)
 	f.noteOutputs(places, mentions)

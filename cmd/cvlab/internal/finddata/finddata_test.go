@@ -123,7 +123,8 @@ func TestFind(t *testing.T) {
 			for dir := range strings.FieldsSeq(c.registered) {
 				all = append(all, registered(filepath.Join(home, dir)))
 			}
-			located, args := Locate(all), strings.Fields("train.py "+strings.ReplaceAll(c.args, "@", home))
+			located := Locate(all)
+			args := strings.Fields("train.py " + strings.ReplaceAll(c.args, "@", home))
 			tree := ship.Tree{Dir: filepath.Join(home, "p"), Mentioned: args}
 			for _, d := range located {
 				tree.Datasets = append(tree.Datasets, d.Dirs...)
@@ -180,7 +181,10 @@ func TestAPathOnAnotherMachineIsNoEvidence(t *testing.T) {
 		{"bo/d", "here", "here", true}, // a file server
 	} {
 		d := registered(filepath.Join(home, c.dir))
-		d.Name, d.Ref, d.BootID, d.Mark = "d", c.ref, "another", localdata.Mark(filepath.Join(home, c.marked))
+		d.Name = "d"
+		d.Ref = c.ref
+		d.BootID = "another"
+		d.Mark = localdata.Mark(filepath.Join(home, c.marked))
 		if dirs := Locate([]api.Dataset{d})[0].Dirs; len(dirs) > 0 != c.want {
 			t.Errorf("%+v: got %v", c, dirs)
 		}
@@ -194,7 +198,8 @@ func TestModified(t *testing.T) {
 	if name := d.Modified(); name != "" {
 		t.Errorf("%s counts as modified", name)
 	}
-	recorded, file := time.Now().Add(-time.Hour), filepath.Join(dir, "cat", "1.png")
+	recorded := time.Now().Add(-time.Hour)
+	file := filepath.Join(dir, "cat", "1.png")
 	for _, name := range []string{dir, filepath.Dir(file)} {
 		if err := os.Chtimes(name, recorded, recorded); err != nil {
 			t.Fatal(err)

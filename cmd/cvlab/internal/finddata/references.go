@@ -34,7 +34,8 @@ func withoutOtherPrograms(code, command, named []ship.Source) []ship.Source {
 	if !slices.ContainsFunc(named, func(s ship.Source) bool { return cmdline.IsScript(s.Name) }) || mentionsAny(own, []string{"*.py", "*.sh", "pytest"}) {
 		return code
 	}
-	packages, unnamed := map[string]bool{}, map[string][]string{}
+	packages := map[string]bool{}
+	unnamed := map[string][]string{}
 	for _, s := range code {
 		packages[path.Dir(s.Name)] = packages[path.Dir(s.Name)] || path.Base(s.Name) == "__init__.py"
 	}
@@ -96,7 +97,8 @@ func references(sources []ship.Source, name string) []reference {
 			at = i + len(name)
 			r, ok := referenceAt(text[max(0, i-maxPath):i], text[at:min(len(text), at+maxPath)], path.Ext(source.Name) == ".py")
 			if ok && !seen[r] {
-				seen[r], all = true, append(all, r)
+				seen[r] = true
+				all = append(all, r)
 			}
 		}
 	}

@@ -184,7 +184,8 @@ func blocks(text string) []block {
 			continue
 		}
 		if !open || indented != (all[len(all)-1].lines != nil) {
-			all, open = append(all, block{}), true
+			all = append(all, block{})
+			open = true
 		}
 		if last := &all[len(all)-1]; indented {
 			last.lines = append(last.lines, line)

@@ -38,7 +38,8 @@ func (p *Project) ask(ctx context.Context, env []string, out any, command string
 	}
 	var messages bytes.Buffer
 	c := exec.CommandContext(ctx, cmp.Or(os.Getenv("PIXI_EXE"), "pixi"), append(argv, args...)...)
-	c.Env, c.Stderr = env, &messages
+	c.Env = env
+	c.Stderr = &messages
 	data, err := c.Output()
 	if err == nil && out != nil {
 		err = json.Unmarshal(data, out)
@@ -51,7 +52,8 @@ func (p *Project) ask(ctx context.Context, env []string, out any, command string
 
 // Activation returns the variables that pixi sets for the environment. PATH has only what it adds.
 func (p *Project) Activation(ctx context.Context) (map[string]string, error) {
-	env, path := os.Environ(), os.Getenv("PATH")
+	env := os.Environ()
+	path := os.Getenv("PATH")
 	if os.Getenv("PIXI_IN_SHELL") != "" { // pixi omits what is already set
 		path = "/usr/bin:/bin"
 		env = []string{"PATH=" + path, "HOME=" + os.Getenv("HOME"), "USER=" + os.Getenv("USER")}
@@ -191,7 +193,8 @@ func (p *Project) TranslateScript(ctx context.Context, script string) (_ string,
 	call := regexp.MustCompile(`(?m)((?:^|[;&|(])[ \t]*(?:(?:\w+=\S*|exec|time|do|then|srun(?: +[-\d]\S*)*) +)*)pixi +run +([^\n;&|<>()]*)`)
 	script = call.ReplaceAllStringFunc(script, func(text string) string {
 		m := call.FindStringSubmatch(text)
-		args, tail := strings.Fields(m[2]), m[2]
+		args := strings.Fields(m[2])
+		tail := m[2]
 		words, rest, failed := p.Translate(ctx, args)
 		replaced := args[:len(args)-len(rest)]
 		for _, arg := range replaced {

@@ -65,7 +65,8 @@ func completeExperiments(env *cli.Env, s []fsm.Status) cobra.CompletionFunc {
 		var found []cobra.Completion
 		taken := slices.Clone(given)
 		for _, e := range page.Experiments {
-			word, about := term.ID(e.ID), display.Label(e)
+			word := term.ID(e.ID)
+			about := display.Label(e)
 			if byName {
 				word, about = term.Plain(e.Name), "#"+word
 			}

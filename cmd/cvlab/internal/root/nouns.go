@@ -143,11 +143,15 @@ func narrowProjects(c *cobra.Command) {
 	c.RemoveCommand(c.Commands()...)
 	switch c.Name() {
 	case "list":
-		c.Use, c.Short, c.Args = "list", "List projects", cli.NoArgs
+		c.Use = "list"
+		c.Short = "List projects"
+		c.Args = cli.NoArgs
 	case "show":
-		c.Use, c.Short = "show [NAME]", "Show a project, best runs first"
+		c.Use = "show [NAME]"
+		c.Short = "Show a project, best runs first"
 	default:
-		c.Use, c.Short = "set [NAME] [flags]", "Set a project's ranking metric, reading rules, file retention or your defaults"
+		c.Use = "set [NAME] [flags]"
+		c.Short = "Set a project's ranking metric, reading rules, file retention or your defaults"
 		c.Args = cobra.MatchAll(c.Args, func(cmd *cobra.Command, _ []string) error {
 			if !slices.ContainsFunc([]string{"metric", "read", "unread", "keep", "python", "on-resume"}, cmd.Flags().Changed) {
 				return cli.UsageError(cmd, "Missing --metric, --read, --unread or --keep, or a default: --python or --on-resume")

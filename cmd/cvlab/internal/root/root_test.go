@@ -104,7 +104,8 @@ func TestSynonymsAreTheSameCommand(t *testing.T) {
 		})
 		return facts
 	}
-	pairs, all := 0, allCommands()
+	pairs := 0
+	all := allCommands()
 	for _, c := range append(all, find(all[0], "devices"), find(all[0], "gpu list")) {
 		path := help.Canonical(c)
 		if path == c.CommandPath() || c.Name() == "projects" { // split into list, show and set
@@ -181,7 +182,8 @@ func helpOf(t *testing.T, c *cobra.Command, flag string) string {
 func TestShortHelpFitsOneScreen(t *testing.T) {
 	flag, rare := regexp.MustCompile(`(?m)^  (-\w, )?--`), regexp.MustCompile(`(?m)^  --(resume|preemptible|no-snapshot) `)
 	for _, c := range allCommands() {
-		text, height := helpOf(t, c, "-h"), 0
+		text := helpOf(t, c, "-h")
+		height := 0
 		for line := range strings.Lines(text) {
 			height += 1 + (term.Columns(strings.TrimRight(line, "\n"))-1)/80
 		}

@@ -62,7 +62,8 @@ func copyBinary(from, to string) (undo func() error, err error) {
 	before, err := os.ReadFile(to)
 	undo = func() error { return put(before) }
 	if errors.Is(err, fs.ErrNotExist) {
-		undo, err = func() error { return os.Remove(to) }, nil
+		undo = func() error { return os.Remove(to) }
+		err = nil
 	}
 	content, rerr := os.ReadFile(from)
 	if err = errors.Join(err, rerr); err == nil {

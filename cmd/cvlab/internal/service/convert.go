@@ -61,14 +61,17 @@ func recoverConversion(ctx context.Context, env *cli.Env, f *installFlags) (*dat
 	}
 	_, _ = fmt.Fprintf(env.Stderr, "Continuing the interrupted conversion of %s\n", m.From)
 	if m.Committed() {
-		env.Data, f.account, f.moveTo = m.To, local.AccountName(m.New.UID), ""
+		env.Data = m.To
+		f.account = local.AccountName(m.New.UID)
+		f.moveTo = ""
 		err = m.Adopt(ctx)
 	} else {
 		// Naming the former account cancels the conversion.
 		if f.account != local.AccountName(m.Old.UID) {
 			f.account, f.moveTo = cmp.Or(f.account, local.AccountName(m.New.UID)), cmp.Or(f.moveTo, m.To)
 		}
-		env.Data, err = m.From, m.Abort()
+		env.Data = m.From
+		err = m.Abort()
 	}
 	f.before = m.Args
 	return m, err
@@ -148,7 +151,8 @@ func convert(ctx context.Context, ios *term.IO, i *installation, f *installFlags
 	if err != nil {
 		return unfinished(err)
 	}
-	i.here, i.dir = nil, m.To
+	i.here = nil
+	i.dir = m.To
 	return nil
 }
 
@@ -168,7 +172,9 @@ func (i *installation) startAsBefore(ctx context.Context, ios *term.IO) error {
 		return err
 	}
 	before := *i
-	before.here, before.dir, before.Account = nil, i.move.From, i.owner.name
+	before.here = nil
+	before.dir = i.move.From
+	before.Account = i.owner.name
 	_, err := startInstalled(ctx, ios, &before)
 	return err
 }
@@ -227,10 +233,13 @@ func ownDevice(ctx context.Context, c *client.Client, status api.ClusterStatus) 
 
 // drain returns when no experiment runs on the node, and none can start there.
 func drain(ctx context.Context, ios *term.IO, c *client.Client, status api.ClusterStatus, now bool) error {
-	id, name := status.Answered.ID, term.Plain(status.Answered.Name)
-	request, hint := c.Drain, " to finish. Press Ctrl-C to cancel; with --now, they are checkpointed and moved instead"
+	id := status.Answered.ID
+	name := term.Plain(status.Answered.Name)
+	request := c.Drain
+	hint := " to finish. Press Ctrl-C to cancel; with --now, they are checkpointed and moved instead"
 	if now {
-		request, hint = c.DrainNow, " to checkpoint and stop"
+		request = c.DrainNow
+		hint = " to checkpoint and stop"
 	}
 	_, _ = fmt.Fprintf(ios.Stderr, "Draining %s\n", name)
 	if err := request(ctx, id); err != nil {
@@ -262,7 +271,8 @@ func drain(ctx context.Context, ios *term.IO, c *client.Client, status api.Clust
 
 // handOver stops the drained node so that a reboot does not start it, and commits the move.
 func (i *installation) handOver(ctx context.Context, ios *term.IO) error {
-	m, s := i.move, serviceOf(ios, i.Unit)
+	m := i.move
+	s := serviceOf(ios, i.Unit)
 	stopping := context.WithoutCancel(ctx) // a rollback must find the node either running or stopped
 	if err := i.removeUserUnit(stopping); err != nil {
 		return err

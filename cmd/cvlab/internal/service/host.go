@@ -148,7 +148,8 @@ func (h *host) keepSharedMemory(ctx context.Context) error {
 	}
 	if _, err := os.Lstat(h.dropIn()); err != nil {
 		_, err := os.Stat(filepath.Dir(h.dropIn()))
-		h.made.DropIn, h.made.DropInDir = digest([]byte(logindText)), h.made.DropInDir || err != nil
+		h.made.DropIn = digest([]byte(logindText))
+		h.made.DropInDir = h.made.DropInDir || err != nil
 		if err := errors.Join(h.save(), atomicfile.MkdirAll(filepath.Dir(h.dropIn()), 0o755)); err != nil {
 			return err
 		}

@@ -58,7 +58,8 @@ func (m *testHost) read(name string) string {
 func (m *testHost) open() *host {
 	h, err := openHost(service{ios: &term.IO{Stdout: &m.out, Stderr: &m.out}}, m.dir+"/etc/cvlab.service")
 	must(m.T, err)
-	h.logind, h.link = m.dir+"/etc/logind.conf", m.dir+"/etc/link"
+	h.logind = m.dir + "/etc/logind.conf"
+	h.link = m.dir + "/etc/link"
 	return h
 }
 

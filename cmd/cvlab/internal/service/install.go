@@ -286,7 +286,8 @@ func (i *installation) chooseBinary(f *installFlags) (err error) {
 	}
 	switch {
 	case !f.user && i.runsAs.UID == 0 && (temporary(i.binary) || foreignPart(i.binary) != ""):
-		i.copyOf, i.binary = i.binary, systemBinary
+		i.copyOf = i.binary
+		i.binary = systemBinary
 	case temporary(i.binary) && !f.print:
 		return exitcode.Usagef("Cannot install a temporary binary (%s). Build it first: go build -o %s ./cmd/cvlab", i.binary, systemBinary)
 	}
@@ -314,7 +315,8 @@ func (i *installation) chooseOptions(ctx context.Context, f *installFlags, s con
 		before = systemd.InstalledWords(i.userUnit.Path)
 	}
 	if i.here != nil {
-		before, cwd = i.here.Args, i.here.Cwd
+		before = i.here.Args
+		cwd = i.here.Cwd
 	}
 	var fromFile []string
 	if i.move != nil && i.owner.UID != i.runsAs.UID && i.owner.home != "" {

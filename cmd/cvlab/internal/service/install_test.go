@@ -116,7 +116,8 @@ func TestPlanMove(t *testing.T) {
 		{dir: "/disk/cvlab", want: "/disk/cvlab"},
 		{dir: "/home/link", want: "/disk/cvlab"},
 	} {
-		i, f := &installation{dir: top + c.dir, began: true, owner: ana, runsAs: c.runsAs}, &installFlags{}
+		i := &installation{dir: top + c.dir, began: true, owner: ana, runsAs: c.runsAs}
+		f := &installFlags{}
 		if c.moveTo != "" {
 			f.moveTo = top + c.moveTo
 		}

@@ -119,7 +119,8 @@ func nextSteps(ctx context.Context, ios *term.IO, i *installation, c *client.Cli
 			_, _ = fmt.Fprintf(ios.Stderr, "warning: %s was not signed in: %v\n         Run cvlab commands with sudo\n", admin.name, err)
 		default:
 			b.WriteString("Signed in " + admin.name + " as an administrator, so cvlab commands need no sudo\n")
-			link, sudo = own, ""
+			link = own
+			sudo = ""
 		}
 	}
 	b.WriteString("\n" + link)

@@ -20,7 +20,8 @@ func isUsers(f api.CodeFile) bool {
 
 // withFormer adds to the sorted names those files of an earlier snapshot that still exist.
 func (s *Snapshot) withFormer(names []string, former []api.CodeFile) []string {
-	all, root := slices.Clone(names), Resolve(s.dir)
+	all := slices.Clone(names)
+	root := Resolve(s.dir)
 	for _, f := range former {
 		if _, listed := slices.BinarySearch(names, f.Path); listed || f.Link != "" || !isUsers(f) {
 			continue

@@ -47,7 +47,8 @@ func (s *Snapshot) repository(ctx context.Context) error {
 	}
 	files["info/exclude"] = exclude
 	if s.Branch != "" {
-		files["HEAD"], files["refs/heads/"+s.Branch] = "ref: refs/heads/"+s.Branch, s.Commit
+		files["HEAD"] = "ref: refs/heads/" + s.Branch
+		files["refs/heads/"+s.Branch] = s.Commit
 	} else {
 		files["refs/heads/.keep"] = ""
 	}

@@ -144,7 +144,8 @@ func (s *Snapshot) note(format string, args ...any) {
 // has reports whether anything is shipped or linked at or below a path.
 func (s *Snapshot) has(name string) bool {
 	if s.paths == nil {
-		s.paths, s.indexed = map[string]bool{}, 0
+		s.paths = map[string]bool{}
+		s.indexed = 0
 	}
 	for ; s.indexed < len(s.Files); s.indexed++ {
 		at := strings.TrimPrefix(s.Files[s.indexed].Path, codepath.InsideDir+"/")

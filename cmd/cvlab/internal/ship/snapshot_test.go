@@ -50,7 +50,8 @@ func TestASnapshotHasWhatARunNeeds(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	links, files := map[string]string{}, []string{}
+	links := map[string]string{}
+	files := []string{}
 	for _, f := range s.Files {
 		if links[f.Path] = f.Link; f.Link == "" {
 			files = append(files, f.Path)
@@ -180,7 +181,8 @@ func TestCredentialsAreNotShipped(t *testing.T) {
 
 func TestGitWorksWithTemporaryFilesOnAnotherFileSystem(t *testing.T) {
 	needs.Root(t)
-	dir, temp := clitest.GitTree(t), t.TempDir()
+	dir := clitest.GitTree(t)
+	temp := t.TempDir()
 	needs.Disk(t, temp, "size=8m")
 	t.Setenv("TMPDIR", temp)
 	s, err := Take(t.Context(), Tree{Dir: dir})

@@ -65,7 +65,8 @@ func (s *Snapshot) convertScripts(ctx context.Context, mentioned []string) error
 			converted = append(converted, f.Path)
 		}
 		if !f.Executable && bytes.HasPrefix(text, []byte("#!")) && (changed || c.executed[path.Base(f.Path)]) {
-			f.Executable, marked = true, append(marked, f.Path)
+			f.Executable = true
+			marked = append(marked, f.Path)
 		}
 	}
 	if len(converted) > 0 {
@@ -89,7 +90,8 @@ func (c *scriptConverter) scan(commands string) {
 // read returns the content of a script and records whether a shell reads it. It returns nil for
 // other files.
 func (c *scriptConverter) read(f api.CodeFile) []byte {
-	name, ext := path.Base(f.Path), path.Ext(f.Path)
+	name := path.Base(f.Path)
+	ext := path.Ext(f.Path)
 	shell := (c.sourced[name] && ext != ".py") || slices.Contains([]string{".sh", ".bash", ".zsh", ".sbatch", ".slurm", ".mk"}, ext) || strings.EqualFold(name, "Makefile")
 	mayBeScript := shell || ext == "" || ext == ".py" || f.Executable || c.executed[name]
 	if f.Link != "" || f.Size == 0 || f.Size > maxConverted || strings.HasPrefix(f.Path, codepath.GitDir+"/") || !mayBeScript {

@@ -82,7 +82,8 @@ func quote(goos, word string) string {
 // empty section removes it. The file keeps all its other bytes and its mode, and stays a symbolic
 // link if it is one.
 func Update(path, section string) (changed bool, err error) {
-	mode, old := fs.FileMode(0o600), []byte(nil)
+	mode := fs.FileMode(0o600)
+	old := []byte(nil)
 	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
 		if path, err = filepath.EvalSymlinks(path); err != nil {
 			return false, err

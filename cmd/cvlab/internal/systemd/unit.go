@@ -69,7 +69,8 @@ func UserUnit(home string) (Unit, error) {
 		if err != nil {
 			return u, fmt.Errorf("read the machine ID, which is required when the home directory is shared: %w", err)
 		}
-		u.Name, u.Machine = "cvlab-"+strings.ToLower(host)+".service", strings.TrimSpace(string(id))
+		u.Name = "cvlab-" + strings.ToLower(host) + ".service"
+		u.Machine = strings.TrimSpace(string(id))
 	}
 	u.Path = filepath.Join(dir, u.Name)
 	return u, nil

@@ -70,7 +70,9 @@ func (t *Table) measure() (columns []column) {
 	}
 	for i := range columns {
 		c := &columns[i]
-		c.width, c.preferred, c.least = c.full, c.full, c.full
+		c.width = c.full
+		c.preferred = c.full
+		c.least = c.full
 		c.truncated = slices.Contains(t.truncated, c.name)
 		switch {
 		case c.truncated && i == len(columns)-1: // the last column holds sentences
@@ -80,14 +82,17 @@ func (t *Table) measure() (columns []column) {
 		case c.full == longest[i] && c.full <= longWord && slices.Contains(t.optional, c.name):
 			// An identifier is shown whole or not at all.
 		case c.full > rigidWidth:
-			c.preferred, c.least = min(c.full, max(wrappedWidth, min(longest[i], longWord))), minWidth
+			c.preferred = min(c.full, max(wrappedWidth, min(longest[i], longWord)))
+			c.least = minWidth
 		}
 		switch kept := min(c.full, t.keptWidth); {
 		case c.name != t.kept:
 		case t.OneLine:
-			c.reserved, c.preferred = kept, max(c.preferred, kept)
+			c.reserved = kept
+			c.preferred = max(c.preferred, kept)
 		default:
-			c.reserved, c.preferred = min(kept, minKeptWidth), max(c.preferred, min(kept, maxKeptWidth))
+			c.reserved = min(kept, minKeptWidth)
+			c.preferred = max(c.preferred, min(kept, maxKeptWidth))
 		}
 		c.truncated = c.truncated || t.OneLine
 	}
@@ -140,7 +145,8 @@ func (t *Table) split(columns []column) (parts [][]column) {
 	part := slices.Clone(keys)
 	for _, c := range columns[len(keys):] {
 		if len(part) > len(keys) && needs(part)+gap+c.least > t.Width {
-			parts, part = append(parts, part), slices.Clone(keys)
+			parts = append(parts, part)
+			part = slices.Clone(keys)
 		}
 		part = append(part, c)
 	}
@@ -166,7 +172,9 @@ func distribute(columns []column, width int) {
 			grew = false
 			for i := range columns {
 				if c := &columns[i]; room > 0 && c.width < limit(*c) {
-					c.width, room, grew = c.width+1, room-1, true
+					c.width = c.width + 1
+					room = room - 1
+					grew = true
 				}
 			}
 		}

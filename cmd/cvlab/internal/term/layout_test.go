@@ -101,7 +101,8 @@ func TestTableStyles(t *testing.T) {
 
 func TestPrintText(t *testing.T) {
 	const text = "the run needs 16.0 GiB\x1b of memory"
-	screen, pipe := &Buffer{Width: 24}, &strings.Builder{}
+	screen := &Buffer{Width: 24}
+	pipe := &strings.Builder{}
 	PrintText(screen, "why  ", text)
 	PrintText(pipe, "why  ", text)
 	if got, want := pipe.String(), "why  the run needs 16.0 GiB\ufffd of memory\n"; got != want {

@@ -113,7 +113,8 @@ func fetchOnce(ctx context.Context, fetch Fetch) fetched {
 }
 
 func (l *live) store(f fetched) {
-	l.dirty, l.problem = true, ""
+	l.dirty = true
+	l.problem = ""
 	if f.err != nil {
 		l.problem, _, _ = strings.Cut(f.err.Error(), "\n")
 	}
@@ -130,7 +131,9 @@ func (l *live) run(ctx context.Context) error {
 	defer fetching.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	results, busy, due := make(chan fetched, 1), false, time.Now().Add(RefreshEvery)
+	results := make(chan fetched, 1)
+	busy := false
+	due := time.Now().Add(RefreshEvery)
 	for {
 		select {
 		case f := <-results:
@@ -144,7 +147,8 @@ func (l *live) run(ctx context.Context) error {
 		if !busy && !time.Now().Before(due) {
 			fetch := l.view.Refresh()
 			fetching.Go(func() { results <- fetchOnce(ctx, fetch) })
-			busy, due = true, time.Now().Add(RefreshEvery)
+			busy = true
+			due = time.Now().Add(RefreshEvery)
 		}
 		if err := l.draw(); err != nil {
 			return err
@@ -198,12 +202,15 @@ func splitKeys(typed string) []string {
 func (l *live) draw() error {
 	width, height := dimensions(l.out)
 	if width == 0 || height == 0 {
-		width, height = 80, 24 // a serial line reports no size
+		width = 80
+		height = 24 // a serial line reports no size
 	}
 	if !l.dirty && width == l.width && height == l.height {
 		return nil
 	}
-	l.dirty, l.width, l.height = false, width, height
+	l.dirty = false
+	l.width = width
+	l.height = height
 	rows := l.rows(&Buffer{Width: width, Color: HasColor(l.out)}, height)
 	for i, row := range rows {
 		if Columns(row) < width { // erasing after a full row would erase its last character

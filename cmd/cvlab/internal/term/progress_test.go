@@ -14,7 +14,9 @@ func fakeProgress(terminal bool, width int) (*Progress, func(time.Duration, ...T
 	var out strings.Builder
 	p := NewProgress(&out)
 	now := p.next.Add(-progressDelay)
-	p.terminal, p.width, p.now = terminal, func() int { return width }, func() time.Time { return now }
+	p.terminal = terminal
+	p.width = func() int { return width }
+	p.now = func() time.Time { return now }
 	return p, func(d time.Duration, tasks ...Task) string {
 		now = now.Add(d)
 		p.Update(tasks...)
@@ -67,10 +69,12 @@ func TestProgressOnTerminal(t *testing.T) {
 
 func TestTransfer(t *testing.T) {
 	t.Setenv("TERM", "xterm")
-	screen, pipe := &Buffer{Width: 80}, &strings.Builder{}
+	screen := &Buffer{Width: 80}
+	pipe := &strings.Builder{}
 	for _, w := range []io.Writer{screen, pipe} {
 		bar := NewTransfer(w, "Downloading", 1024)
-		bar.bar.now, bar.bar.next = func() time.Time { return bar.started }, bar.started.Add(progressDelay)
+		bar.bar.now = func() time.Time { return bar.started }
+		bar.bar.next = bar.started.Add(progressDelay)
 		bar.Expect(3072)
 		bar.Skip(1024)
 		bar.bar.now = func() time.Time { return bar.started.Add(2 * time.Second) }

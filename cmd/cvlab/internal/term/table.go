@@ -61,7 +61,8 @@ func (t *Table) Truncated(columns ...string) *Table {
 // Keep protects text of the given width in an optional column. The text wraps beside more important
 // optional columns, and displaces them rather than being cut or omitted.
 func (t *Table) Keep(column string, width int) {
-	t.kept, t.keptWidth = column, width
+	t.kept = column
+	t.keptWidth = width
 }
 
 // Row adds a row. Control characters in the cells are replaced.

@@ -57,7 +57,8 @@ func RawKeys(in *os.File) (restore func(), err error) {
 
 // ReadKeys waits for key presses. It returns "" on timeout or if a signal arrives.
 func ReadKeys(in *os.File, wait time.Duration) (string, error) {
-	key, n := make([]byte, 4096), 0 // a shorter read could split an escape sequence
+	key := make([]byte, 4096) // a shorter read could split an escape sequence
+	n := 0
 	ready, err := readable(in, max(0, wait)+time.Millisecond)
 	if ready {
 		n, err = in.Read(key)

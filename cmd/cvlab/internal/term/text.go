@@ -116,7 +116,8 @@ func Wrap(text string, width int) []string {
 			if head == "" { // a wide character in a single column
 				break
 			}
-			pieces, word = append(pieces, head), word[len(head):]
+			pieces = append(pieces, head)
+			word = word[len(head):]
 		}
 		pieces = append(pieces, word)
 	}

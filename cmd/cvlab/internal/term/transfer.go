@@ -35,7 +35,10 @@ func (t *Transfer) Write(b []byte) (int, error) {
 
 // Skip counts n bytes that need no transfer, such as a file that is already up to date.
 func (t *Transfer) Skip(n int64) {
-	t.change(func() { t.task.Done, t.skipped = t.task.Done+n, t.skipped+n })
+	t.change(func() {
+		t.task.Done = t.task.Done + n
+		t.skipped = t.skipped + n
+	})
 }
 
 // Expect adds n bytes to the total.
@@ -43,7 +46,10 @@ func (t *Transfer) Expect(n int64) { t.change(func() { t.task.Total += n }) }
 
 // Set replaces the number of transferred bytes and the total.
 func (t *Transfer) Set(done, total int64) {
-	t.change(func() { t.task.Done, t.task.Total = done, total })
+	t.change(func() {
+		t.task.Done = done
+		t.task.Total = total
+	})
 }
 
 func (t *Transfer) change(apply func()) {

@@ -32,7 +32,8 @@ func (b *bed) newAbsence(ctx context.Context, m *lab.Node, jobs int) *absence {
 	h := b.jobs.History()
 	for _, id := range a.jobs {
 		last := h.Newest(id)
-		a.attempts[id], a.pids[id] = last.Attempt, last.PID
+		a.attempts[id] = last.Attempt
+		a.pids[id] = last.PID
 	}
 	return a
 }

@@ -42,7 +42,8 @@ func (ck *checker) steady(ctx context.Context) {
 			well = well && ck.l.Ready(ctx, m)
 		}
 		if !well || s.Term != term {
-			term, since = s.Term, time.Now()
+			term = s.Term
+			since = time.Now()
 			return false
 		}
 		ck.l.Sleep(ctx, 100*time.Millisecond)

@@ -46,9 +46,11 @@ func (b *bed) minority(ctx context.Context, followers int, withLeader bool, leng
 		b.jobs.StartOnEveryNode(ctx)
 	}
 	leads, others := b.l.Leader(ctx)
-	few, rest := append([]*lab.Node{leads}, others[:followers]...), others[followers:]
+	few := append([]*lab.Node{leads}, others[:followers]...)
+	rest := others[followers:]
 	if !withLeader {
-		few, rest = others[:followers+1], append([]*lab.Node{leads}, others[followers+1:]...)
+		few = others[:followers+1]
+		rest = append([]*lab.Node{leads}, others[followers+1:]...)
 	}
 	c := b.l.Client(rest[0], rest[1:]...)
 	b.Must(lab.Partition(ctx, few, rest))

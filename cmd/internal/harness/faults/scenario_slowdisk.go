@@ -23,9 +23,12 @@ func slowDiskScenarios() []scenario {
 func (b *bed) slowSyncs(ctx context.Context, ofLeader bool) {
 	b.jobs.StartOnEveryNode(ctx)
 	leads, others := b.l.Leader(ctx)
-	slow, t := others[0], trouble{ask: others[1], length: b.outage(time.Minute), slowest: time.Second}
+	slow := others[0]
+	t := trouble{ask: others[1], length: b.outage(time.Minute), slowest: time.Second}
 	if ofLeader {
-		slow, t.changes, t.slowest = leads, 1, 5*time.Second
+		slow = leads
+		t.changes = 1
+		t.slowest = 5 * time.Second
 	}
 	disk := b.l.Options.Disks.Of(slow)
 	t.cut = func() error { disk.Inject(lab.DiskFaults{Slow: 15 * time.Second}); return nil }

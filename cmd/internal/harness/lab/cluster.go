@@ -222,7 +222,8 @@ func (l *Cluster) CurrentLeader(ctx context.Context, among []*Node) (leads *Node
 		}
 		s, err := l.Status(ctx, m)
 		if err == nil && s.Leader != nil && s.Leader.Name == m.Name && s.Term >= term {
-			leads, term = m, s.Term
+			leads = m
+			term = s.Term
 		}
 	}
 	return leads, l.Except(leads)

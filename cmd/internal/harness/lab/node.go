@@ -48,7 +48,9 @@ func NewNode(dir, name string, host *Host) (m *Node, err error) {
 
 // meet derives the node's addresses from the address of its host.
 func (m *Node) meet() {
-	m.HTTP, m.Mesh, m.Gossip = m.Host.addr+":8000", m.Host.addr+":8001", m.Host.addr+":8002"
+	m.HTTP = m.Host.addr + ":8000"
+	m.Mesh = m.Host.addr + ":8001"
+	m.Gossip = m.Host.addr + ":8002"
 }
 
 var usedAddresses sync.Map

@@ -11,7 +11,8 @@ import (
 // The first error in any goroutine aborts the trial, and deferred cleanup still runs.
 func TestATrialEndsWithItsFirstError(t *testing.T) {
 	var tr Trial
-	first, put := errors.New("the first"), false
+	first := errors.New("the first")
+	put := false
 	err := tr.run(t.Context(), func(ctx context.Context) {
 		defer func() { put = true }()
 		tr.Must(nil)

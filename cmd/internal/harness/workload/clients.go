@@ -172,7 +172,8 @@ func (cs *Clients) WhileWriting(ctx context.Context, f func()) {
 func (cs *Clients) Post(ctx context.Context, m *lab.Node) (status int, detail string, err error) {
 	client, _ := cs.NewClient()
 	r := cs.WithKey(Held())
-	called, id := time.Now(), uint64(0)
+	called := time.Now()
+	id := uint64(0)
 	defer func() {
 		cs.Ops.Record(client, history.Request{Op: history.OpSubmit, Key: r.Key}, called, history.Response{Unknown: id == 0, State: history.State{ID: id}})
 	}()

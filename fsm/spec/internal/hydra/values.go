@@ -86,7 +86,9 @@ func compareValues(a, b string) int {
 // splitItems splits text at the commas that are not quoted, escaped or inside brackets.
 func splitItems(text string) []string {
 	var items []string
-	depth, from, open := 0, 0, byte(0)
+	depth := 0
+	from := 0
+	open := byte(0)
 	for i := 0; i < len(text); i++ {
 		switch c := text[i]; {
 		case c == '\\':
@@ -102,7 +104,8 @@ func splitItems(text string) []string {
 		case strings.IndexByte(")]}", c) >= 0:
 			depth--
 		case c == ',' && depth == 0:
-			items, from = append(items, strings.TrimSpace(text[from:i])), i+1
+			items = append(items, strings.TrimSpace(text[from:i]))
+			from = i + 1
 		}
 	}
 	return append(items, strings.TrimSpace(text[from:]))
@@ -125,7 +128,8 @@ func rangeValues(args []string, named map[string]string, limit int) ([]string, b
 		text = strings.ReplaceAll(text, "_", "")
 		x, err := strconv.ParseFloat(text, 64)
 		if strings.ContainsAny(text, ".eE") {
-			floats, text = true, strconv.FormatFloat(x, 'g', -1, 64) // bounds the exponent
+			floats = true
+			text = strconv.FormatFloat(x, 'g', -1, 64) // bounds the exponent
 		}
 		if err != nil {
 			return nil, false

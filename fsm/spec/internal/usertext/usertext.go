@@ -36,7 +36,8 @@ func Distance(a, b string) int {
 				row[j+1] = min(row[j+1], before[j-1]+1)
 			}
 		}
-		before, prev = prev, row
+		before = prev
+		prev = row
 	}
 	return prev[len(b)]
 }

@@ -24,7 +24,8 @@ func refuse(p Problem) error { return &p }
 
 // at places a problem at a node.
 func at(n *yaml.Node, p Problem) Problem {
-	p.Line, p.Column = n.Line, n.Column
+	p.Line = n.Line
+	p.Column = n.Column
 	return p
 }
 

@@ -73,7 +73,10 @@ func (s *scanner) line() {
 	}
 	indent := s.i - begin
 	if s.flow == 0 && (!s.open || indent <= s.parent) {
-		s.fresh, s.first, s.open, s.parent = true, true, false, indent-1
+		s.fresh = true
+		s.first = true
+		s.open = false
+		s.parent = indent - 1
 	}
 	if rest := s.text[s.i:]; indent == 0 && s.flow == 0 {
 		switch {
@@ -108,10 +111,12 @@ func (s *scanner) token(begin int) {
 		s.rest(comment)
 	case c == ':' && (s.splits(s.i+1) || (s.flow > 0 && !s.open)):
 		s.i++
-		s.fresh, s.open = true, false
+		s.fresh = true
+		s.open = false
 	case s.flow > 0 && (c == ',' || c == ']' || c == '}'):
 		s.i++
-		s.fresh, s.open = c == ',', false
+		s.fresh = c == ','
+		s.open = false
 		if c != ',' {
 			s.flow--
 		}
@@ -167,7 +172,8 @@ func (s *scanner) plain() {
 		s.parent = from - s.begin(from)
 	}
 	s.add(plainText, from, end)
-	s.fresh, s.open = false, true
+	s.fresh = false
+	s.open = true
 }
 
 // begin returns the start of the line that contains an offset.
@@ -209,7 +215,9 @@ func (s *scanner) curly() bool {
 			}
 		}
 		s.add(curlyText, s.i, end)
-		s.i, s.fresh, s.open = end, false, false
+		s.i = end
+		s.fresh = false
+		s.open = false
 		return true
 	}
 	return false
@@ -239,7 +247,8 @@ func (s *scanner) block() {
 		s.i++
 	}
 	s.fresh, s.open = false, false
-	indent, end := -1, s.i
+	indent := -1
+	end := s.i
 	for next := s.i; next < len(s.text); {
 		next += lineEnd(s.text[next:])
 		begin := next

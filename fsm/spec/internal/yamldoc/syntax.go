@@ -82,7 +82,8 @@ func explain(text string, err error) Problem {
 // searchLine returns the first line up to which the text fails with the same error. The parser
 // reads forward, so every longer prefix fails too, and bisection finds the boundary.
 func searchLine(lines []string, what string) int {
-	good, bad := 0, len(lines)
+	good := 0
+	bad := len(lines)
 	for bad-good > 1 {
 		mid := (good + bad) / 2
 		if _, err := decode(strings.Join(lines[:mid], "\n") + "\n"); err != nil && strings.HasSuffix(err.Error(), what) {

@@ -15,13 +15,15 @@ import (
 // particular nothing inside quotes. The notes describe the replacements. Text that needs none is
 // returned unchanged.
 func Tidied(text string) (string, []Problem) {
-	odd, lost := strings.ContainsFunc(text, isOdd), strings.IndexRune(text, utf8.RuneError)
+	odd := strings.ContainsFunc(text, isOdd)
+	lost := strings.IndexRune(text, utf8.RuneError)
 	isTidy := !odd && lost < 0 && !strings.Contains(text, "\t") && !strings.Contains(text, "```")
 	if isTidy || checkText(text) != nil {
 		return text, nil
 	}
 	_, broken := Load(text)
-	t, out := tidier{}, text
+	t := tidier{}
+	out := text
 	if lost >= 0 {
 		t.note(text, lost, message.New("config.lost_characters"))
 	}
@@ -203,7 +205,10 @@ func (t *tidier) withoutFences(text string) string {
 		return text
 	}
 	lines := strings.SplitAfter(text, "\n")
-	inside, done, first, at := false, false, -1, 0
+	inside := false
+	done := false
+	first := -1
+	at := 0
 	for i, line := range lines {
 		is := fence().MatchString(line)
 		if is && first < 0 {
@@ -245,7 +250,8 @@ func (t *tidier) withoutTabIndents(text string) string {
 			return text
 		}
 		if data == nil {
-			first, data = out, root
+			first = out
+			data = root
 		}
 	}
 	t.note(text, leadingTabs().FindStringIndex(text)[0], message.New("config.read_tabs"))

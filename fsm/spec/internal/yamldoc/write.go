@@ -76,7 +76,8 @@ func encode(v *Value, k keep) (string, error) { return encodeNode(v.node(k)) }
 func encodeNode(n *yaml.Node) (text string, err error) {
 	defer func() { // the library panics on trees that it cannot write
 		if r := recover(); r != nil {
-			text, err = "", fmt.Errorf("yaml: cannot be written: %v", r)
+			text = ""
+			err = fmt.Errorf("yaml: cannot be written: %v", r)
 		}
 	}()
 	var b bytes.Buffer
@@ -123,6 +124,8 @@ func dress(n, like *yaml.Node, k keep) {
 		n.Style = like.Style
 	}
 	if k.comments {
-		n.HeadComment, n.LineComment, n.FootComment = like.HeadComment, like.LineComment, like.FootComment
+		n.HeadComment = like.HeadComment
+		n.LineComment = like.LineComment
+		n.FootComment = like.FootComment
 	}
 }

@@ -43,7 +43,8 @@ func (n *Network) from(self string) peer.Dialer {
 	return func(ctx context.Context, id string) (net.Conn, error) {
 		n.mu.Lock()
 		n.dials++
-		to, cut := n.ports[id], n.Cut[[2]string{self, id}]
+		to := n.ports[id]
+		cut := n.Cut[[2]string{self, id}]
 		n.mu.Unlock()
 		if cut {
 			select {

@@ -42,6 +42,9 @@ func faultLine(tail []byte) string {
 // for another machine without using a retry, a bounded number of times. class is fsm.ClassGPUFault
 // or fsm.ClassStartFailed, and why names the cause and the remedy.
 func (o Outcome) MachineFault(class fsm.Class, why message.Message) Outcome {
-	o.Class, o.Message, o.Fault, o.Follows = class, why, true, false
+	o.Class = class
+	o.Message = why
+	o.Fault = true
+	o.Follows = false
 	return o
 }

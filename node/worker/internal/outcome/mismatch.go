@@ -44,7 +44,9 @@ func RepeatedMismatch(tail []byte, gpus int) (kind fsm.Mismatch, line string) {
 			continue
 		}
 		if found := kernelMismatch(text); found != "" {
-			kind, line, count = found, text, count+1
+			kind = found
+			line = text
+			count = count + 1
 		}
 	}
 	if count < minRepeats*gpus {
@@ -73,7 +75,8 @@ func kernelMismatch(line string) fsm.Mismatch {
 // the failure counts. Without an exception, that is any line about kernels, because native code
 // prints the error and exits, and a launcher's summary follows.
 func mismatchOf(tail []byte) (fsm.Mismatch, string) {
-	reason, lines := reasonOf(tail), shownLines(tail)
+	reason := reasonOf(tail)
+	lines := shownLines(tail)
 	if noLibrary().MatchString(reason) || noCompiler().MatchString(reason) {
 		return fsm.MismatchLibrary, reason
 	}

@@ -48,7 +48,8 @@ var gpuOOM = sync.OnceValue(func() *regexp.Regexp {
 func Classify(x executor.Exit, tail []byte, cancelled bool) Outcome {
 	o := Outcome{Code: &x.Code, Ran: x.EndedAt.Sub(x.StartedAt)}
 	if class, why, ok := shortage.ParseReason(message.Decode(x.Message)); ok { // a guard stopped it
-		o.Class, o.Message = class, why
+		o.Class = class
+		o.Message = why
 		if cancelled {
 			o.Class = fsm.ClassCancelled
 		}
@@ -57,20 +58,24 @@ func Classify(x executor.Exit, tail []byte, cancelled bool) Outcome {
 	switch x.Reason {
 	case supervisor.ReasonStopped:
 		// Without a cancel it was the machine that stopped it, by going down in order.
-		o.Class, o.Message = fsm.ClassPreempted, message.Decode(x.Message)
+		o.Class = fsm.ClassPreempted
+		o.Message = message.Decode(x.Message)
 		if cancelled {
 			o.Class = fsm.ClassCancelled
 		}
 	case supervisor.ReasonLeaseExpired:
 		// The same class as the leader's, who may have closed it already.
-		o.Class, o.Message = fsm.ClassNodeLost, message.Decode(x.Message)
+		o.Class = fsm.ClassNodeLost
+		o.Message = message.Decode(x.Message)
 	case supervisor.ReasonRevoked:
 		o.Message = message.Decode(x.Message)
 		o.Class = cmp.Or(revocations.Of(o.Message), fsm.ClassPreempted)
 	case supervisor.ReasonTimeLimit:
-		o.Class, o.Message = fsm.ClassTimeLimit, message.Decode(x.Message)
+		o.Class = fsm.ClassTimeLimit
+		o.Message = message.Decode(x.Message)
 	case supervisor.ReasonStartFailed:
-		o.Class, o.Message = fsm.ClassStartFailed, message.Decode(x.Message)
+		o.Class = fsm.ClassStartFailed
+		o.Message = message.Decode(x.Message)
 	case supervisor.ReasonNoContainer:
 		o = o.MachineFault(fsm.ClassStartFailed, message.Decode(x.Message))
 	case supervisor.ReasonLost:
@@ -88,27 +93,37 @@ func (o *Outcome) classifyExit(x executor.Exit, tail []byte, cancelled bool) {
 	}
 	switch {
 	case x.Code == 0 && x.Signal == 0:
-		o.Class, o.Message = fsm.ClassCompleted, message.Decode(x.Message) // what was left behind and stopped
+		o.Class = fsm.ClassCompleted
+		o.Message = message.Decode(x.Message) // what was left behind and stopped
 	case cancelled:
-		o.Class, o.Message = fsm.ClassCancelled, message.New("job.stopped_on_request")
+		o.Class = fsm.ClassCancelled
+		o.Message = message.New("job.stopped_on_request")
 	case x.OOMKills > 0:
-		o.Class, o.Message = fsm.ClassHostOOM, withMemory("job.out_of_memory", "job.out_of_memory_used", x.MaxRSS)
+		o.Class = fsm.ClassHostOOM
+		o.Message = withMemory("job.out_of_memory", "job.out_of_memory_used", x.MaxRSS)
 	case x.HostOOMKills > 0:
-		o.Class, o.Message = fsm.ClassHostOOM, withMemory("job.maybe_out_of_memory", "job.maybe_out_of_memory_used", x.MaxRSS)
+		o.Class = fsm.ClassHostOOM
+		o.Message = withMemory("job.maybe_out_of_memory", "job.maybe_out_of_memory_used", x.MaxRSS)
 	case gpuOOM().Match(tail):
-		o.Class, o.Message = fsm.ClassGPUOOM, message.New("job.gpu_out_of_memory", "output", reasonOf(tail))
+		o.Class = fsm.ClassGPUOOM
+		o.Message = message.New("job.gpu_out_of_memory", "output", reasonOf(tail))
 	case faultLine(tail) != "":
 		*o = o.MachineFault(fsm.ClassGPUFault, message.New("exit.gpu_fault", "line", faultLine(tail)))
 	case unix.SignalName(sig) != "":
-		o.Class, o.Message = fsm.ClassUserError, killed(sig, tail)
+		o.Class = fsm.ClassUserError
+		o.Message = killed(sig, tail)
 	default:
 		// Whoever shows it says the exit code; what helps is what the program complained of.
 		why := reasonOf(tail)
-		o.Class, o.Message, o.Follows = fsm.ClassUserError, message.Plain(why), consequence().MatchString(why)
+		o.Class = fsm.ClassUserError
+		o.Message = message.Plain(why)
+		o.Follows = consequence().MatchString(why)
 	}
 	if o.Class == fsm.ClassUserError {
 		if kind, line := mismatchOf(tail); kind != "" {
-			o.Mismatch, o.Message, o.Follows = kind, message.Plain(line), false
+			o.Mismatch = kind
+			o.Message = message.Plain(line)
+			o.Follows = false
 		}
 	}
 }
@@ -182,7 +197,9 @@ func stripControl(s string) string {
 // OfInteractive judges the end of what somebody worked in: a shell ends with the code of whatever was typed last, and they have seen it.
 func (o Outcome) OfInteractive() Outcome {
 	if o.Class == fsm.ClassUserError {
-		o.Class, o.Message, o.Follows = fsm.ClassCompleted, message.Message{}, false
+		o.Class = fsm.ClassCompleted
+		o.Message = message.Message{}
+		o.Follows = false
 	}
 	return o
 }

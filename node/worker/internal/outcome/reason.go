@@ -91,7 +91,9 @@ func signalledRank(lines []string) string {
 	if summary == nil {
 		return ""
 	}
-	rank, signal, name := summary[1], summary[2], summary[3]
+	rank := summary[1]
+	signal := summary[2]
+	name := summary[3]
 	if name == "SIGABRT" { // NCCL and gloo abort a rank whose peer is gone
 		for _, line := range lines {
 			if !strings.Contains(line, "ChildFailedError") && !exception().MatchString(line) && consequence().MatchString(line) {
@@ -105,7 +107,8 @@ func signalledRank(lines []string) string {
 // killed returns a message with the signal that killed a program and the error that it printed
 // before.
 func killed(sig unix.Signal, tail []byte) message.Message {
-	said, name := complaint(shownLines(tail)), unix.SignalName(sig)
+	said := complaint(shownLines(tail))
+	name := unix.SignalName(sig)
 	switch {
 	case sig == unix.SIGBUS && sharedMemory().Match(tail):
 		return message.New("job.shared_memory_full", "signal", int(sig), "name", name)
@@ -143,7 +146,8 @@ func exceptions(lines []string) (found []raised) {
 			}
 		case line == "" || strings.HasPrefix(line, " ") || empty().MatchString(line):
 		case inside && anyException().MatchString(line), exception().MatchString(line):
-			found, inside = append(found, raised{text: sentence(lines[i:])}), false
+			found = append(found, raised{text: sentence(lines[i:])})
+			inside = false
 		}
 	}
 	return found

@@ -20,7 +20,8 @@ func TestProblemsInOutput(t *testing.T) {
 		" 10%|#\r\x1b[31mbash: x: command not found\x1b[0m\n":           "file: bash: x: command not found",
 		"checkpoint not found, starting over\nINFO: cache: not found\n": "",
 	} {
-		all, got := progress+output+progress, ""
+		all := progress + output + progress
+		got := ""
 		if offset, found := FindMissing(strings.NewReader(all), int64(len(all))); found {
 			got = DescribeMissing([]byte(all[offset:][:TailSize])).String()
 		}

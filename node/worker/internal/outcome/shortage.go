@@ -32,7 +32,8 @@ func (o Outcome) Symptoms(x executor.Exit, tail []byte) []shortage.Kind {
 	case o.Class != fsm.ClassUserError:
 		return nil
 	}
-	full, bus := noSpace().Match(tail), x.Code == 128+int(unix.SIGBUS)
+	full := noSpace().Match(tail)
+	bus := x.Code == 128+int(unix.SIGBUS)
 	switch {
 	case bus, full && inShm().Match(tail): // a mapped file on a full disk also raises SIGBUS
 		return []shortage.Kind{shortage.Shm, shortage.Disk}
@@ -59,9 +60,12 @@ func NotStarted(why error) Outcome {
 
 // During returns the outcome of the attempt token, which failed because of s.
 func (o Outcome) During(s shortage.Shortage, token fsm.Token) Outcome {
-	o.Class, o.Message, o.Follows = fsm.ClassNeighbor, s.ForVictim(), false
+	o.Class = fsm.ClassNeighbor
+	o.Message = s.ForVictim()
+	o.Follows = false
 	if s.Culprit.Token == token {
-		o.Class, o.Message = s.Class(), s.ForCulprit()
+		o.Class = s.Class()
+		o.Message = s.ForCulprit()
 	}
 	return o
 }

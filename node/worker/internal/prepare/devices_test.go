@@ -25,10 +25,12 @@ func attemptOn(t *testing.T, gpus, dir, script string, extra map[string]string) 
 	job, err := barePreparer(t, Kit{}).job(t.Context(), order(fsm.Spec{Command: []string{"true"}}, given...), nil)
 	must(t, err)
 	env := hook.EnvMap(job.Env)
-	env["CVLAB_GPU_UUIDS"], env["CVLAB_SHELL_DIR"] = "GPU-aaaa,GPU-bbbb", t.TempDir()
+	env["CVLAB_GPU_UUIDS"] = "GPU-aaaa,GPU-bbbb"
+	env["CVLAB_SHELL_DIR"] = t.TempDir()
 	maps.Copy(env, extra)
 	c := exec.CommandContext(t.Context(), "sh", "-ec", script)
-	c.Env, c.Dir = hook.EnvList(env), dir
+	c.Env = hook.EnvList(env)
+	c.Dir = dir
 	return c
 }
 
@@ -55,7 +57,8 @@ func TestSelectionsBecomePositionsAmongTheRunsGPUs(t *testing.T) {
 		"MIG-eeee":          {"0": "MIG-eeee", "MIG-ffff": "MIG-eeee", "MIG-eeee": "MIG-eeee"},
 		"":                  {"0": "", "0,1": "", "-1": "-1"},
 	} {
-		dir, program := t.TempDir(), "import os\nname = 'CUDA_VISIBLE_DEVICES'\n"
+		dir := t.TempDir()
+		program := "import os\nname = 'CUDA_VISIBLE_DEVICES'\n"
 		for set, want := range cases {
 			for _, value := range []string{set, want} { // a result is not translated again
 				program += "os.environ[name] = " + strconv.Quote(value) + "\nassert os.environ[name] == " + strconv.Quote(want) + ", os.environ[name]\n"
@@ -70,7 +73,8 @@ func TestSelectionsBecomePositionsAmongTheRunsGPUs(t *testing.T) {
 
 func TestEveryWayToSelectGPUsIsTranslated(t *testing.T) {
 	t.Parallel()
-	dir, python := t.TempDir(), needs.Python(t, "sys")
+	dir := t.TempDir()
+	python := needs.Python(t, "sys")
 	write(t, filepath.Join(dir, "show.py"), "import os\nprint(*(os.getenv(n + '_VISIBLE_DEVICES') for n in ('CUDA', 'HIP')))\n")
 	write(t, filepath.Join(dir, "ways.py"), `
 import ctypes, os, subprocess
@@ -132,7 +136,8 @@ func unusedPort(t *testing.T) string {
 // The simulated store does not listen, like one whose rank 0 is still starting.
 func TestRunsThatNameOnePortGetDifferentOnes(t *testing.T) {
 	t.Parallel()
-	dir, python := t.TempDir(), needs.Python(t, "sys")
+	dir := t.TempDir()
+	python := needs.Python(t, "sys")
 	write(t, filepath.Join(dir, "torch/__init__.py"), "")
 	write(t, filepath.Join(dir, "torch/distributed/__init__.py"), "class TCPStore:\n    def __init__(self, host_name, port):\n        self.port = port\n")
 	write(t, filepath.Join(dir, "torch/distributed/rendezvous.py"), "from . import TCPStore\ndef meet(host, port):\n    return TCPStore(host, port).port\n")

@@ -77,7 +77,8 @@ func runPhase[H any](ctx context.Context, dirs *layout.Layout, o hook.Request, h
 			continue
 		}
 		archive.Progress(ctx, 0)
-		o.Job, o.StateDir = res.Job, dirs.StateDir(o.Attempt.Experiment, o.Attempt.Number, h.Name())
+		o.Job = res.Job
+		o.StateDir = dirs.StateDir(o.Attempt.Experiment, o.Attempt.Number, h.Name())
 		o.Places = res.places
 		added, err := call(phase, ctx, o)
 		if err != nil {

@@ -142,7 +142,8 @@ func BenchmarkHooks(b *testing.B) {
 	for b.Loop() {
 		dir := b.TempDir()
 		cmd := exec.CommandContext(b.Context(), python, "-B", script, hooks)
-		cmd.Dir, cmd.Env = dir, append(os.Environ(), "OMP_NUM_THREADS=1", "CVLAB_VISIBLE_DEVICES=", "CVLAB_FACTS="+filepath.Join(dir, "facts"))
+		cmd.Dir = dir
+		cmd.Env = append(os.Environ(), "OMP_NUM_THREADS=1", "CVLAB_VISIBLE_DEVICES=", "CVLAB_FACTS="+filepath.Join(dir, "facts"))
 		out, err := cmd.Output()
 		var figures map[string]float64
 		if err := errors.Join(err, json.Unmarshal(out, &figures)); err != nil {

@@ -28,7 +28,8 @@ func (p *Preparer) holdInputs(ctx context.Context, token fsm.Token, inputs []fsm
 		if held[in.Tree] != nil {
 			continue
 		}
-		lease, err := (*trees.Lease)(nil), errors.ErrUnsupported
+		lease := (*trees.Lease)(nil)
+		err := errors.ErrUnsupported
 		listed := false
 		if p.cfg.Trees != nil {
 			listed = p.Replica.View().Tree(in.Tree).CompleteOn(p.Replica.ID())

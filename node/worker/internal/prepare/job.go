@@ -151,7 +151,8 @@ func (p *Preparer) giveAccess(attempt fsm.Token, dir string, env map[string]stri
 	if err := os.WriteFile(path, []byte(token+"\n"), 0o600); err != nil {
 		return fmt.Errorf("write the experiment's token: %w", err)
 	}
-	env["CVLAB_SERVER_URL"], env["CVLAB_TOKEN_FILE"] = p.cfg.ServerURL, path
+	env["CVLAB_SERVER_URL"] = p.cfg.ServerURL
+	env["CVLAB_TOKEN_FILE"] = path
 	return nil
 }
 

@@ -53,7 +53,8 @@ func (k Kit) trial() []string {
 	if at < 1 {
 		return nil
 	}
-	begin, what := slices.Clone(words[:at]), words[at:at+1]
+	begin := slices.Clone(words[:at])
+	what := words[at : at+1]
 	if isModule(words[at]) {
 		what = words[at:min(at+2, len(words))]
 	}
@@ -78,7 +79,9 @@ func (k Kit) Try(ctx context.Context, as *account.Account, env []string) message
 		}
 	}
 	// Python may import from its working directory.
-	argv, path, home := k.trial(), hook.EnvMap(env)["PATH"], cmp.Or(k.Dir, "/")
+	argv := k.trial()
+	path := hook.EnvMap(env)["PATH"]
+	home := cmp.Or(k.Dir, "/")
 	find := func(program string) (found string) {
 		// An unusable account finds nothing.
 		_ = as.Do(func() { found = hook.FindProgram(program, path, home) })
@@ -97,7 +100,9 @@ func (k Kit) Try(ctx context.Context, as *account.Account, env []string) message
 	}
 	var said bytes.Buffer
 	cmd := exec.CommandContext(limited, argv[0], argv[1:]...)
-	cmd.Env, cmd.Dir, cmd.Stderr = env, home, &said
+	cmd.Env = env
+	cmd.Dir = home
+	cmd.Stderr = &said
 	// uv and conda start Python as a child process, which must be killed too.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }

@@ -15,7 +15,8 @@ import (
 
 // recordOf returns the places of an attempt.
 func (p *Preparer) recordOf(experiment uint64, attempt int) places.Record {
-	dir, v := p.Dirs.RunDir(experiment, attempt), p.Replica.View()
+	dir := p.Dirs.RunDir(experiment, attempt)
+	v := p.Replica.View()
 	record, found := places.Read(workdir.State(dir))
 	if found {
 		return record
@@ -32,7 +33,8 @@ func (p *Preparer) recordOf(experiment uint64, attempt int) places.Record {
 // before Cleanup, which removes the code that may name them.
 func (p *Preparer) Left(ctx context.Context, a *fsm.Attempt, user *account.Account, ended bool) fsm.Left {
 	v := p.Replica.View()
-	dir, record := p.Dirs.RunDir(a.Experiment, a.Number), p.recordOf(a.Experiment, a.Number)
+	dir := p.Dirs.RunDir(a.Experiment, a.Number)
+	record := p.recordOf(a.Experiment, a.Number)
 	nodeDir := filepath.Dir(p.Dirs.RealRuns())
 	if isCleanedUp := ended && !fsutil.IsDir(workdir.State(dir)); isCleanedUp { // by an earlier daemon
 		return v.LeftOn(a, p.Replica.ID())

@@ -57,12 +57,14 @@ func (p *likeHook) Fetch(ctx context.Context, o hook.Request) (res hook.Result, 
 	if o.Original == nil {
 		return res, nil
 	}
-	v, e := p.Replica.View(), o.Original
+	v := p.Replica.View()
+	e := o.Original
 	for earlier := e; earlier != nil; earlier = resume.Original(v, e.User, v.Spec(e)) {
 		e = earlier
 	}
 	was := o
-	was.Spec, was.Experiment = *v.Spec(e), *e
+	was.Spec = *v.Spec(e)
+	was.Experiment = *e
 	dir := o.Job.Dir
 	argv, err := p.argv(was, dir)
 	if err != nil { // such as a machine without the kit
@@ -76,14 +78,17 @@ func (p *likeHook) Fetch(ctx context.Context, o hook.Request) (res hook.Result, 
 		}
 		argv = slices.Concat(script.InterpreterOf(text), []string{file}, argv[1:])
 	}
-	p.experiment, p.command, p.kit = e.ID, argv, was.Spec.NeedsKit()
+	p.experiment = e.ID
+	p.command = argv
+	p.kit = was.Spec.NeedsKit()
 	return res, nil
 }
 
 // Populate adds the original's command to the notes and the environment, with the paths that
 // it has in the shell.
 func (p *likeHook) Populate(_ context.Context, o hook.Request) (res hook.Result, _ error) {
-	argv, dir := p.command, o.Place.Real
+	argv := p.command
+	dir := o.Place.Real
 	if len(argv) == 0 {
 		return res, nil
 	}

@@ -14,7 +14,8 @@ func (p *Preparer) Locate(ctx context.Context, person *account.Person, s *fsm.Sp
 	var rights *account.Account
 	login := map[string]string{}
 	if person != nil {
-		rights, login["HOME"] = &person.Account, person.Home
+		rights = &person.Account
+		login["HOME"] = person.Home
 	}
 	if person == nil || !strings.Contains(s.Environment, "/") { // a path needs no login shell
 		// A slow shell's result is cached for the next request.

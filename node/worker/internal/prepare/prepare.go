@@ -138,7 +138,8 @@ func New(cfg Config, r *replica.Replica, checkpoints resume.Checkpoints, bootID 
 		NodeName: cfg.NodeName, BootID: bootID, Replica: r, Dirs: layout.New(cfg.RunsDir), Logger: logger,
 		Trees: cfg.Trees, Servers: cfg.Servers, Budget: cfg.Budget, CheckMounts: cfg.CheckMounts, OpenFile: cfg.OpenFile,
 	}
-	users, layers := accounts.New(n, cfg.Login), &layer.Maker{Node: n}
+	users := accounts.New(n, cfg.Login)
+	layers := &layer.Maker{Node: n}
 	return &Preparer{
 		Node: n, cfg: cfg, checkpoints: checkpoints, layers: layers,
 		accounts:     users,

@@ -99,5 +99,6 @@ func (h *pythonHooks) enable(ctx context.Context, env map[string]string) {
 	if own := env["PYTHONPATH"]; own != "" { // an empty entry means the current directory
 		path += string(filepath.ListSeparator) + own
 	}
-	env["PYTHONPATH"], env["CVLAB_HOOKS_DIR"] = path, dir
+	env["PYTHONPATH"] = path
+	env["CVLAB_HOOKS_DIR"] = dir
 }

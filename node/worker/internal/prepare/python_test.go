@@ -35,7 +35,8 @@ func pythonOfARun(t *testing.T, w *Preparer, python, dir, script string, env map
 		return "", err
 	}
 	c := exec.CommandContext(t.Context(), j.Argv[0], j.Argv[1:]...)
-	c.Env, c.Dir = j.Env, dir
+	c.Env = j.Env
+	c.Dir = dir
 	out, err := c.CombinedOutput()
 	return string(out), err
 }
@@ -118,7 +119,8 @@ CIFAR10.test_list = [[n, sums[n]] for n, _ in CIFAR10.test_list]
 CIFAR10.meta = {**CIFAR10.meta, "md5": sums["batches.meta"]}
 print("samples:", len(CIFAR10("data", download=True)) + len(CIFAR10("data", train=False, download=True)))
 `, told, server.URL)
-	w, dir := barePreparer(t, Kit{}), t.TempDir()
+	w := barePreparer(t, Kit{})
+	dir := t.TempDir()
 	// Its run submitted these, passing its PYTHONPATH.
 	other := preparerIn(filepath.Join(t.TempDir(), "runs"), Kit{})
 	path, err := other.python.writePython()
@@ -169,7 +171,8 @@ voc.DATASET_YEAR_DICT["2012"].update(url="%s/voc.tar.gz", filename="voc.tar.gz",
 VOCDetection("data", image_set="train", download=True)
 print("changed:", os.stat("data/VOCdevkit/VOC2012/JPEGImages/1.jpg").st_ctime_ns)
 `, server.URL, sums[""])
-	w, dir := barePreparer(t, Kit{}), t.TempDir()
+	w := barePreparer(t, Kit{})
+	dir := t.TempDir()
 	picture := filepath.Join(dir, "data/VOCdevkit/VOC2012/JPEGImages/1.jpg")
 	changed := func() string {
 		t.Helper()
@@ -222,7 +225,8 @@ except ImportError as error:
 		{"one that misses a package", "import nothing_of_that_name\n", ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			own, env := t.TempDir(), map[string]string{}
+			own := t.TempDir()
+			env := map[string]string{}
 			if c.own != "" {
 				write(t, filepath.Join(own, "sitecustomize.py"), c.own)
 				env["PYTHONPATH"] = own
@@ -233,7 +237,8 @@ except ImportError as error:
 			}
 			for _, python := range []string{"/usr/bin/python3", filepath.Join(venv, "bin/python")} {
 				plain := exec.CommandContext(t.Context(), python, "-u", "-B", "-c", show) // runs are unbuffered
-				plain.Dir, plain.Env = own, append(os.Environ(), "PYTHONPATH="+env["PYTHONPATH"])
+				plain.Dir = own
+				plain.Env = append(os.Environ(), "PYTHONPATH="+env["PYTHONPATH"])
 				want, wantErr := plain.CombinedOutput()
 				got, gotErr := pythonOfARun(t, w, python, own, show, env)
 				if diff := cmp.Diff(string(want), got); diff != "" || fmt.Sprint(wantErr) != fmt.Sprint(gotErr) {

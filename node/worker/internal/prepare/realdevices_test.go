@@ -108,7 +108,8 @@ func TestRealLaunchersShareAMachine(t *testing.T) {
 		"DeepSpeed":   "deepspeed --num_gpus 2 ranks.py",
 	} {
 		t.Run(name, func(t *testing.T) {
-			dir, env := t.TempDir(), withFrameworks(t)
+			dir := t.TempDir()
+			env := withFrameworks(t)
 			write(t, filepath.Join(dir, "ranks.py"), ranksProgram)
 			env["PORT"] = unusedPort(t)
 			var runs [2]*exec.Cmd

@@ -81,7 +81,8 @@ func (p *Preparer) test(ctx context.Context, run RunFunc, asNobody bool, gpus, a
 	if argv != nil { // without the wrappers of hooks, in which /proc/self/exe would be a shell
 		res.Job.Argv = argv
 	}
-	res.Job.TimeLimit, res.Job.Grace = testLimit, time.Second
+	res.Job.TimeLimit = testLimit
+	res.Job.Grace = time.Second
 	exit, output, err := run(ctx, res.Job)
 	switch {
 	case err != nil:

@@ -32,7 +32,8 @@ func TestVariablesThatShowAProgramItsGPUs(t *testing.T) {
 		env := map[string]string{}
 		if c.known[0].UUID == "AMD-a" {
 			// From the account's login.
-			env["ROCR_VISIBLE_DEVICES"], env["HIP_VISIBLE_DEVICES"] = "1", "0"
+			env["ROCR_VISIBLE_DEVICES"] = "1"
+			env["HIP_VISIBLE_DEVICES"] = "0"
 		}
 		show(env, c.known, c.given, c.asked)
 		if diff := cmp.Diff(c.want, env); diff != "" {

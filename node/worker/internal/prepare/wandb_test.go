@@ -12,7 +12,8 @@ import (
 // The stub has the parts of wandb that cvlab wraps. TestRealWandb uses the real package.
 func TestWandbHook(t *testing.T) {
 	t.Parallel()
-	dir, python := t.TempDir(), needs.Python(t, "sys")
+	dir := t.TempDir()
+	python := needs.Python(t, "sys")
 	files := map[string]string{
 		"wandb/__init__.py": `import os
 from wandb.sdk.lib.wbauth import prompt

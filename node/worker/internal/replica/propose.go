@@ -39,7 +39,8 @@ func (r *Replica) Propose(ctx context.Context, c fsm.Command) (fsm.Result, error
 		}
 		level := slog.LevelDebug
 		if now := time.Now(); now.After(warnAt) {
-			level, warnAt = slog.LevelWarn, now.Add(warnEvery)
+			level = slog.LevelWarn
+			warnAt = now.Add(warnEvery)
 		}
 		r.Logger.Log(ctx, level, "command not committed yet; retrying", "command", c.Kind(), "error", err)
 		if backoff.Sleep(ctx, wait) != nil {

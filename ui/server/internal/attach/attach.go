@@ -141,7 +141,8 @@ const startWait = 5 * time.Second
 func (s *Handlers) awaitStart(ctx context.Context, id uint64, wait time.Duration) (*fsm.Attempt, error) {
 	limit := time.After(wait)
 	for state := s.Cluster.State(); ; {
-		changed, v := state.Changed(), state.View()
+		changed := state.Changed()
+		v := state.View()
 		e := v.Experiment(id)
 		if a := v.Attempt(e.Token); a != nil && a.State == fsm.AttemptStarted {
 			return a, nil

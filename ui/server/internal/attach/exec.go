@@ -80,6 +80,7 @@ type head struct {
 // Write implements io.Writer.
 func (h *head) Write(p []byte) (int, error) {
 	n := min(len(p), api.MaxExecOutput-len(h.data))
-	h.data, h.truncated = append(h.data, p[:n]...), h.truncated || n < len(p)
+	h.data = append(h.data, p[:n]...)
+	h.truncated = h.truncated || n < len(p)
 	return len(p), nil
 }

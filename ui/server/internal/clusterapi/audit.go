@@ -44,7 +44,8 @@ func (s *Handlers) Audit(w http.ResponseWriter, r *http.Request) error {
 			}
 			break
 		}
-		out.Entries, last = append(out.Entries, auditEntry(a, by)), a
+		out.Entries = append(out.Entries, auditEntry(a, by))
+		last = a
 	}
 	return handler.Answer(w, http.StatusOK, out)
 }

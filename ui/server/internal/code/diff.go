@@ -30,7 +30,8 @@ const (
 
 func (s *Service) Diff(r *http.Request, presenter *present.Presenter, a, b *fsm.Experiment) (api.CodeDiff, error) {
 	out := api.CodeDiff{Files: []api.CodeChange{}}
-	digestA, digestB := presenter.View.Spec(a).Code, presenter.View.Spec(b).Code
+	digestA := presenter.View.Spec(a).Code
+	digestB := presenter.View.Spec(b).Code
 	var treeA, treeB *api.CodeSnapshot
 	var err error
 	var codeA, codeB message.Message
@@ -41,7 +42,8 @@ func (s *Service) Diff(r *http.Request, presenter *present.Presenter, a, b *fsm.
 		return out, err
 	}
 	out.A, out.B = out.Codes.Say("a", codeA), out.Codes.Say("b", codeB)
-	scriptA, scriptB := presenter.Spec(a).Script, presenter.Spec(b).Script
+	scriptA := presenter.Spec(a).Script
+	scriptB := presenter.Spec(b).Script
 	if scriptA != scriptB {
 		out.Files = append(out.Files, withPatch(api.CodeChange{Path: "(script)", Change: "changed"}, scriptA, scriptB))
 	}
@@ -107,14 +109,17 @@ func changes(a, b []api.CodeFile) [][2]api.CodeFile {
 	for len(a) > 0 || len(b) > 0 {
 		switch {
 		case len(b) == 0 || (len(a) > 0 && a[0].Path < b[0].Path):
-			out, a = append(out, [2]api.CodeFile{a[0], {}}), a[1:]
+			out = append(out, [2]api.CodeFile{a[0], {}})
+			a = a[1:]
 		case len(a) == 0 || b[0].Path < a[0].Path:
-			out, b = append(out, [2]api.CodeFile{{}, b[0]}), b[1:]
+			out = append(out, [2]api.CodeFile{{}, b[0]})
+			b = b[1:]
 		default:
 			if a[0] != b[0] {
 				out = append(out, [2]api.CodeFile{a[0], b[0]})
 			}
-			a, b = a[1:], b[1:]
+			a = a[1:]
+			b = b[1:]
 		}
 	}
 	return out

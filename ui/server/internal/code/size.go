@@ -23,7 +23,8 @@ func (s *Service) Measure(r *http.Request, spec *fsm.Spec) {
 	}
 	previous := v.LatestCode(handler.CallerOf(r).User, spec.ProjectName())
 	if previous != nil && previous.Code == spec.Code {
-		spec.CodeBytes, spec.CodeShared = previous.CodeBytes, previous.CodeShared
+		spec.CodeBytes = previous.CodeBytes
+		spec.CodeShared = previous.CodeShared
 		return
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), measureTimeout)

@@ -244,7 +244,8 @@ func (s *Handlers) removeCopies(w http.ResponseWriter, r *http.Request, d *fsm.D
 		before := len(doomed)
 		var original message.Message
 		for _, version := range d.Versions {
-			h, why := v.Tree(version.Tree).Holder(node), v.Unevictable(version.Tree, node)
+			h := v.Tree(version.Tree).Holder(node)
+			why := v.Unevictable(version.Tree, node)
 			refusal := message.New("cache.copy_stays", "dataset", d.Name, "version", version.Number, "node", nodeName(v, node), "reason", why)
 			switch {
 			case h == nil:

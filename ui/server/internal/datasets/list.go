@@ -92,7 +92,8 @@ func (l listing) dataset(d *fsm.Dataset) api.Dataset {
 		}
 	}
 	if n, t := l.view.Node(d.Node), l.view.Tree(d.Current().Tree); n != nil && t != nil {
-		out.BootID, out.Mark = n.BootID, t.Mark
+		out.BootID = n.BootID
+		out.Mark = t.Mark
 	}
 	for _, version := range slices.Backward(d.Versions) {
 		if t := l.view.Tree(version.Tree); t != nil {
@@ -153,7 +154,9 @@ func (l listing) holders(t *fsm.Tree) []api.TreeHolder {
 		}
 		for _, in := range l.caches[h.Node].Incoming {
 			if in.Tree == t.ID && (out.State == api.HolderCopying || out.Syncing) {
-				out.Received, out.Rate, out.Remaining = in.Done, in.Rate, *cmp.Or(in.Left, new(float64))
+				out.Received = in.Done
+				out.Rate = in.Rate
+				out.Remaining = *cmp.Or(in.Left, new(float64))
 			}
 		}
 		list = append(list, out)

@@ -111,7 +111,8 @@ func (s *Handlers) warnOfRuns(r *http.Request, scan *api.Scan) {
 	if len(provided) > 0 {
 		list = append(list, message.New("data.runs_provided", "ids", handler.FormatIDs(provided)))
 	}
-	scan.Warnings, scan.Codes = slices.Clip(scan.Warnings), maps.Clone(scan.Codes) // the machine keeps the scan
+	scan.Warnings = slices.Clip(scan.Warnings)
+	scan.Codes = maps.Clone(scan.Codes) // the machine keeps the scan
 	for _, m := range list {
 		scan.Warnings = append(scan.Warnings, scan.Codes.Say("warnings."+strconv.Itoa(len(scan.Warnings)), m))
 	}

@@ -47,7 +47,8 @@ func (s *Handlers) Add(w http.ResponseWriter, r *http.Request, q api.DatasetRequ
 	if !fsm.ValidDatasetName(q.Name) {
 		return api.NewError(http.StatusUnprocessableEntity, message.New("state.dataset_name_invalid", "most", fsm.MaxDatasetName))
 	}
-	caller, v := handler.CallerOf(r), s.View(r)
+	caller := handler.CallerOf(r)
+	v := s.View(r)
 	if caller.Experiment != 0 && (q.Lab || len(q.Projects) > 0) {
 		return api.NewError(http.StatusForbidden, message.New("api.only_people"), message.New("api.use_own_token"))
 	}
@@ -121,7 +122,8 @@ func (s *Handlers) start(w http.ResponseWriter, r *http.Request, node string, or
 		return err
 	}
 	w.Header().Set(api.HeaderKey, order.Key)
-	order.User, order.Admin = handler.CallerOf(r).User, isAdmin(r)
+	order.User = handler.CallerOf(r).User
+	order.Admin = isAdmin(r)
 	scan, err := s.Trees.StartScan(r.Context(), node, order)
 	return s.answerScan(w, r, node, scan, err)
 }

@@ -83,7 +83,8 @@ func (s *Handler) Stream(w http.ResponseWriter, r *http.Request) error {
 		return nil
 	}
 	hello := s.hello(r.Context())
-	hello.Index, hello.Resumed = x.sent, resumed
+	hello.Index = x.sent
+	hello.Resumed = resumed
 	if x.out.Send(strconv.FormatUint(x.sent, 10), api.TopicHello, hello) != nil {
 		return nil
 	}

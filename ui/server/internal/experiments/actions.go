@@ -33,8 +33,10 @@ func (s *Handlers) Act(action string) func(http.ResponseWriter, *http.Request) e
 		default:
 			var body api.ActionBody
 			err = handler.ReadBody(r, &body, true)
-			b.Reason, b.Resume = message.Plain(body.Reason), body.Resume
-			b.TimeLimit, b.RetryOptions = body.TimeLimit, body.RetryOptions
+			b.Reason = message.Plain(body.Reason)
+			b.Resume = body.Resume
+			b.TimeLimit = body.TimeLimit
+			b.RetryOptions = body.RetryOptions
 		}
 		if err != nil {
 			return err
@@ -201,7 +203,9 @@ func (s *Handlers) editForOlder(c *fsm.Annotate) error {
 		return handler.ChangedMeanwhile()
 	}
 	c.Tags = handler.Retagged(c.Tags, e.Tags, c.AddTags, c.RemoveTags)
-	c.Seen, c.AddTags, c.RemoveTags = "", nil, nil
+	c.Seen = ""
+	c.AddTags = nil
+	c.RemoveTags = nil
 	return nil
 }
 

@@ -25,7 +25,8 @@ func (s *Handlers) DeleteCheckpoints(w http.ResponseWriter, r *http.Request, q a
 	if err != nil {
 		return err
 	}
-	v, caller := s.View(r), handler.CallerOf(r)
+	v := s.View(r)
+	caller := handler.CallerOf(r)
 	if v.Version() < fsm.Version19 {
 		return api.NewError(http.StatusConflict, message.New("files.needs_version"))
 	}

@@ -27,7 +27,9 @@ func (s *Handlers) DeleteFiles(w http.ResponseWriter, r *http.Request, q api.Del
 			return api.NewError(http.StatusNotFound, message.New("api.no_files_selected"))
 		}
 	}
-	out, users, kept := api.Deleted{Changed: api.Changed{Experiments: []uint64{}}}, view.FileUsers(ids...), []message.Message{}
+	out := api.Deleted{Changed: api.Changed{Experiments: []uint64{}}}
+	users := view.FileUsers(ids...)
+	kept := []message.Message{}
 	for _, id := range ids {
 		e := view.Experiment(id)
 		why := message.New("state.experiment_not_found", "experiment", id)
@@ -52,7 +54,9 @@ func (s *Handlers) DeleteFiles(w http.ResponseWriter, r *http.Request, q api.Del
 		}
 	}
 	freed := view.Freed(out.Experiments)
-	out.Bytes, out.CodeBytes, out.EnvironmentBytes = freed.Total(), freed.Code, freed.Environments
+	out.Bytes = freed.Total()
+	out.CodeBytes = freed.Code
+	out.EnvironmentBytes = freed.Environments
 	said := message.All(kept)
 	switch {
 	case len(out.Experiments) == 0:
@@ -62,7 +66,8 @@ func (s *Handlers) DeleteFiles(w http.ResponseWriter, r *http.Request, q api.Del
 		if err != nil {
 			return err
 		}
-		out.Experiments, said = api.NonNil(res.Experiments), res.Message
+		out.Experiments = api.NonNil(res.Experiments)
+		said = res.Message
 	}
 	if warnings := neededByRetries(view, out.Experiments); len(warnings) > 0 {
 		said = message.All(slices.DeleteFunc(append(warnings, said), message.Message.IsZero))

@@ -66,7 +66,8 @@ func (s *Handlers) Get(w http.ResponseWriter, r *http.Request) error {
 	}
 	d := presenter.Detail(e)
 	d.Result = s.Results.ResultOf(r.Context(), presenter, e)
-	d.Secrets, d.Checkpoints = secrets.ForExperiment(presenter.View, r, e), s.maskPaths(r, e, d.Checkpoints)
+	d.Secrets = secrets.ForExperiment(presenter.View, r, e)
+	d.Checkpoints = s.maskPaths(r, e, d.Checkpoints)
 	shown := []api.Experiment{d.Experiment}
 	s.Live.FillIn(r.Context(), presenter.View, shown)
 	d.Experiment = shown[0]
@@ -105,18 +106,24 @@ func (s *Handlers) Why(w http.ResponseWriter, r *http.Request) error {
 		if x.Line > 0 {
 			x.Line = presenter.View.Position(e.ID) // as in this node's lists
 		}
-		x.ID, x.Nodes, x.GPUs, x.Blocking = e.ID, api.NonNil(got.Nodes), api.NonNil(got.GPUs), api.NonNil(got.Blocking)
+		x.ID = e.ID
+		x.Nodes = api.NonNil(got.Nodes)
+		x.GPUs = api.NonNil(got.GPUs)
+		x.Blocking = api.NonNil(got.Blocking)
 	case fsm.Held:
 		why := e.Message
 		if why.IsZero() {
 			why = message.New("api.held")
 		}
-		x.Sentence, x.Start = x.Codes.Say("sentence", why), fmt.Sprintf("cvlab release %d", e.ID)
+		x.Sentence = x.Codes.Say("sentence", why)
+		x.Start = fmt.Sprintf("cvlab release %d", e.ID)
 	default:
 		x.Sentence = x.Codes.Say("sentence", presenter.WithCancellation(e, s.Live.Sentence(r.Context(), presenter, e)))
 		// Optional: the status is useful without it.
 		if got, err := s.Machines.Why(r.Context(), e.ID); err == nil {
-			x.Left, x.Waited, x.Overrun = got.Left, got.Waited, got.Overrun
+			x.Left = got.Left
+			x.Waited = got.Waited
+			x.Overrun = got.Overrun
 			x.NoEstimate = x.Codes.Say("no_estimate", got.Codes.Of("no_estimate", got.NoEstimate))
 			for i := range got.Waited {
 				field := fmt.Sprintf("waited.%d", i)
@@ -150,7 +157,8 @@ func (s *Handlers) explainProgress(ctx context.Context, v fsm.View, e *fsm.Exper
 	p := s.Live.Progress(ctx, e.ID)[e.ID]
 	x.Activity = x.Codes.Say("activity", s.Live.Activity(ctx, v.Attempt(e.Token), p))
 	if p.Stall != nil {
-		x.Left, x.HasStacks = nil, true // the leader may not have heard of the stall yet
+		x.Left = nil
+		x.HasStacks = true // the leader may not have heard of the stall yet
 	}
 	return p
 }

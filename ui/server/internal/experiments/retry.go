@@ -30,7 +30,8 @@ func addRetryOptions(v fsm.View, c *fsm.Retry, o api.RetryOptions) (err error) {
 		}
 		c.Datasets = append(c.Datasets, fsm.DatasetChoice{Dataset: in.Dataset, Version: in.Version, Replaces: in.Path})
 	}
-	o.OnResume, o.Datasets = "", nil
+	o.OnResume = ""
+	o.Datasets = nil
 	if o == (api.RetryOptions{}) {
 		return nil
 	}

@@ -80,7 +80,8 @@ func selected(v fsm.View, q url.Values) (ids []uint64, err error) {
 		}
 		return ids, nil
 	}
-	project, exists := *handler.NFC(new(q.Get("project"))), false
+	project := *handler.NFC(new(q.Get("project")))
+	exists := false
 	for e := range v.Experiments() {
 		if !e.Hidden && (project == "" || e.Project == project) {
 			exists = true
@@ -100,7 +101,8 @@ func selected(v fsm.View, q url.Values) (ids []uint64, err error) {
 func dirName(project string) string {
 	var name strings.Builder
 	for i, c := range project {
-		first, last := i == 0, i == len(project)-1
+		first := i == 0
+		last := i == len(project)-1
 		isBadStart := first && (c == '.' || c == '-')
 		isBadEnd := last && (c == '.' || c == ' ')
 		if c < ' ' || strings.ContainsRune(`/\:*?"<>|%`, c) || isBadStart || isBadEnd {

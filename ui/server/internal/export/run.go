@@ -47,7 +47,8 @@ type run struct {
 
 // writeRun writes a run's record first, so that a reader knows what follows.
 func (s *Handler) writeRun(out *tar.Writer, control *http.ResponseController, r *http.Request, id uint64) error {
-	v, caller := s.View(r), s.CallerNow(r)
+	v := s.View(r)
+	caller := s.CallerNow(r)
 	e, err := handler.Readable(v, id)
 	if err != nil || !s.StillSignedIn(r) {
 		return errors.Join(err, handler.ErrSignedOut)
@@ -57,7 +58,8 @@ func (s *Handler) writeRun(out *tar.Writer, control *http.ResponseController, r 
 		files: s.Gate.ForUser(caller.User, handler.IsAdmin(s.Cluster.State().View(), caller)),
 	}
 	presenter := present.New(v)
-	record, submitted := x.record(presenter), presenter.Spec(e)
+	record := x.record(presenter)
+	submitted := presenter.Spec(e)
 	x.writeJSON(api.ExportRecord, record)
 	x.writeCommand(submitted)
 	if submitted.Code != "" && x.wants("code") {
@@ -115,7 +117,8 @@ func (x *run) record(presenter *present.Presenter) api.ExportedRun {
 			}
 			part := api.ExportedPart{Attempt: a.Number, Rank: rank, Dir: fmt.Sprintf("attempts/%d-rank%d", a.Number, rank)}
 			if rank == 0 {
-				part.Dir, last = fmt.Sprintf("attempts/%d", a.Number), len(record.Parts)
+				part.Dir = fmt.Sprintf("attempts/%d", a.Number)
+				last = len(record.Parts)
 			}
 			record.Parts = append(record.Parts, part)
 		}
@@ -175,7 +178,8 @@ func (x *run) writeCode(digest string) {
 			h.Mode = 0o700
 		}
 		if f.Link != "" {
-			h.Typeflag, h.Linkname = tar.TypeSymlink, f.Link
+			h.Typeflag = tar.TypeSymlink
+			h.Linkname = f.Link
 			if !codepath.LeadsOut(f.Path, f.Link) {
 				x.write(h, strings.NewReader(""))
 			}
@@ -214,7 +218,8 @@ func (x *run) writeMetrics(last *fsm.Attempt) {
 		}
 		for s.Steps, s.Values = nil, nil; uint64(len(s.Steps)) < s.Count; {
 			var page curves.Curves
-			q.Keys, q.Offset = []string{s.Key}, new(int64(len(s.Steps)))
+			q.Keys = []string{s.Key}
+			q.Offset = new(int64(len(s.Steps)))
 			if page, err = curves.Joined(x.r.Context(), x.Charts, q); err != nil || len(page.Series) != 1 || len(page.Series[0].Steps) == 0 {
 				break
 			}
@@ -252,7 +257,8 @@ func (x *run) writeText(name, text string) {
 }
 
 func (x *run) write(h *tar.Header, content io.Reader) {
-	h.Name, h.Mode = x.dir+"/"+h.Name, cmp.Or(h.Mode, 0o600)
+	h.Name = x.dir + "/" + h.Name
+	h.Mode = cmp.Or(h.Mode, 0o600)
 	if h.ModTime.IsZero() {
 		h.ModTime = x.e.EndedAt
 	}

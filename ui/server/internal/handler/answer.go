@@ -184,7 +184,9 @@ func (s *Base) Propose(w http.ResponseWriter, r *http.Request, e fsm.Entry) (fsm
 			return fsm.Result{}, err
 		}
 	}
-	e.Experiment, e.Assistant, e.Request = CallerOf(r).Experiment, assistantOf(r), digestOf(r)
+	e.Experiment = CallerOf(r).Experiment
+	e.Assistant = assistantOf(r)
+	e.Request = digestOf(r)
 	res, err := s.Cluster.Propose(r.Context(), e)
 	if err != nil {
 		if errors.Is(err, cluster.ErrUnknown) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
@@ -212,7 +214,8 @@ func (s *Base) Propose(w http.ResponseWriter, r *http.Request, e fsm.Entry) (fsm
 // NotReady returns the error for a request that this node cannot serve yet.
 func NotReady(why message.Message) *api.Error {
 	e := Unavailable(why)
-	e.Type, e.Title = api.TypeNotReady, e.Codes.Say("title", message.New("api.not_ready"))
+	e.Type = api.TypeNotReady
+	e.Title = e.Codes.Say("title", message.New("api.not_ready"))
 	return e
 }
 
@@ -235,7 +238,8 @@ func SpecProblem(status int, err error) error {
 		return api.NewError(status, message.Of(err))
 	}
 	problems := api.ProblemsOf(bad.Problems)
-	detail, hint := message.New("api.config_invalid"), message.Message{}
+	detail := message.New("api.config_invalid")
+	hint := message.Message{}
 	if len(problems) == 1 {
 		only := problems[0]
 		detail, hint = only.Codes.Of("message", only.Message), only.Codes.Of("hint", only.Hint)

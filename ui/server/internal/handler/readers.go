@@ -11,7 +11,8 @@ import (
 // View returns the state as the caller may read it. All data about runs and projects in a response
 // comes from this view.
 func (s *Base) View(r *http.Request) fsm.View {
-	v, c := s.Cluster.State().View(), CallerOf(r)
+	v := s.Cluster.State().View()
+	c := CallerOf(r)
 	if IsAdmin(v, c) {
 		return v
 	}

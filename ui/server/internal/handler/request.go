@@ -181,7 +181,8 @@ func ProblemAt(data []byte, offset int64, what message.Message) api.Problem {
 	line := bytes.Count(before, []byte("\n")) + 1
 	column := len(before) - bytes.LastIndexByte(before, '\n')
 	p := api.NewProblem("", what)
-	p.Line, p.Column = line, max(column-1, 1)
+	p.Line = line
+	p.Column = max(column-1, 1)
 	return p
 }
 
@@ -227,7 +228,8 @@ func FormatIDs(ids []uint64) string {
 		if n > 1 {
 			word += fmt.Sprint("-", ids[n-1])
 		}
-		words, ids = append(words, word), ids[n:]
+		words = append(words, word)
+		ids = ids[n:]
 	}
 	return strings.Join(words, " ")
 }

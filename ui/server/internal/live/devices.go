@@ -53,12 +53,18 @@ func warn(d *api.Device, m message.Message) {
 }
 
 func withState(d api.Device, n *fsm.Node, view fsm.View) api.Device {
-	d.Name, d.Draining, d.NoExec, d.CPUSlots, d.Labels = n.Name, n.Draining, n.NoExec, n.CPUSlots, n.Labels
-	d.Version, d.KitCode = cmp.Or(n.Version, d.Version), n.KitCode
+	d.Name = n.Name
+	d.Draining = n.Draining
+	d.NoExec = n.NoExec
+	d.CPUSlots = n.CPUSlots
+	d.Labels = n.Labels
+	d.Version = cmp.Or(n.Version, d.Version)
+	d.KitCode = n.KitCode
 	if d.Labels == nil {
 		d.Labels = map[string]string{}
 	}
-	d.Running, d.Unsaved = []uint64{}, nil
+	d.Running = []uint64{}
+	d.Unsaved = nil
 	for a := range view.Open(n.ID) {
 		d.Running = append(d.Running, a.Experiment)
 		e := view.Experiment(a.Experiment)
@@ -71,7 +77,10 @@ func withState(d api.Device, n *fsm.Node, view fsm.View) api.Device {
 	}
 	slices.Sort(d.Running)
 	slices.SortFunc(d.Unsaved, func(a, b api.Unsaved) int { return cmp.Compare(a.ID, b.ID) })
-	d.Frozen, d.Strays, d.Warnings, d.Faults = api.NonNil(d.Frozen), api.NonNil(d.Strays), api.NonNil(d.Warnings), api.NonNil(d.Faults)
+	d.Frozen = api.NonNil(d.Frozen)
+	d.Strays = api.NonNil(d.Strays)
+	d.Warnings = api.NonNil(d.Warnings)
+	d.Faults = api.NonNil(d.Faults)
 	gpus := slices.Clone(api.NonNil(d.GPUs))
 	for _, g := range n.GPUs {
 		if !slices.ContainsFunc(gpus, func(x api.GPU) bool { return x.UUID == g.UUID }) {
@@ -79,7 +88,8 @@ func withState(d api.Device, n *fsm.Node, view fsm.View) api.Device {
 		}
 	}
 	for i := range gpus {
-		gpus[i].Experiment, gpus[i].Holders = nil, []api.Holder{}
+		gpus[i].Experiment = nil
+		gpus[i].Holders = []api.Holder{}
 		for _, a := range view.Holders(gpus[i].UUID) {
 			gpus[i].Holders = append(gpus[i].Holders, api.Holder{Experiment: a.Experiment, User: view.Experiment(a.Experiment).User, Share: a.Share})
 		}

@@ -28,7 +28,8 @@ func (s *Status) FillReasons(ctx context.Context, v fsm.View, shown []api.Experi
 	if len(ids) == 0 {
 		return
 	}
-	why, english := s.machines.Reasons(ctx, ids), message.Stable.ForMany()
+	why := s.machines.Reasons(ctx, ids)
+	english := message.Stable.ForMany()
 	var copying []uint64
 	for i := range shown {
 		x := &shown[i]

@@ -62,7 +62,8 @@ func (f *Feed[T]) Get(ctx context.Context) T {
 		if ctx.Err() != nil {
 			return seen // possibly incomplete, so do not cache it
 		}
-		f.seen, f.at = seen, now
+		f.seen = seen
+		f.at = now
 	}
 	return f.seen
 }
@@ -70,7 +71,8 @@ func (f *Feed[T]) Get(ctx context.Context) T {
 // ClusterStatus returns this node's view of the cluster, with a one-word health summary.
 func (s *Status) ClusterStatus(ctx context.Context) api.ClusterStatus {
 	x := s.Cluster.Status(ctx)
-	x.Nodes, x.Versions = api.NonNil(x.Nodes), []string{}
+	x.Nodes = api.NonNil(x.Nodes)
+	x.Versions = []string{}
 	for _, n := range x.Nodes {
 		if n.State == alive && n.Version != "" {
 			x.Versions = append(x.Versions, n.Version)

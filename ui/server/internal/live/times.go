@@ -20,7 +20,8 @@ func (s *Status) FillTimes(ctx context.Context, v fsm.View, shown []api.Experime
 	if !slices.ContainsFunc(shown, timed) {
 		return
 	}
-	outlook, now := s.Outlook(ctx), s.NowOf(v)
+	outlook := s.Outlook(ctx)
+	now := s.NowOf(v)
 	for i := range shown {
 		switch x := &shown[i]; {
 		case !timed(*x):
@@ -37,7 +38,9 @@ func (s *Status) FillTimes(ctx context.Context, v fsm.View, shown []api.Experime
 
 // withTimeLeft returns progress whose remaining time is that of the expected end.
 func withTimeLeft(p api.Progress, end *api.Estimate) *api.Progress {
-	p.Left, p.Basis, p.Codes = present.SecondsLeft(end), "", maps.Clone(p.Codes)
+	p.Left = present.SecondsLeft(end)
+	p.Basis = ""
+	p.Codes = maps.Clone(p.Codes)
 	delete(p.Codes, "basis")
 	if p.Left != nil {
 		p.Basis = p.Codes.Say("basis", end.Codes.Of("basis", end.Basis))
@@ -62,7 +65,9 @@ func (s *Status) FillSweep(ctx context.Context, v fsm.View, sweep *api.Sweep) {
 // Steady returns an experiment without the changes that the mere passing of time causes, for
 // detecting the changes that are worth an event.
 func Steady(e api.Experiment) api.Experiment {
-	e.GPUSeconds, e.IdleGPUSeconds, e.WaitedSeconds = 0, nil, 0
+	e.GPUSeconds = 0
+	e.IdleGPUSeconds = nil
+	e.WaitedSeconds = 0
 	e.ExpectedStart, e.ExpectedEnd = toTheMinute(e.ExpectedStart), toTheMinute(e.ExpectedEnd)
 	if e.Progress != nil && e.Progress.Left != nil {
 		p := *e.Progress

@@ -101,7 +101,8 @@ func (s *Handlers) Remove(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	d, started := api.Departure{Off: handler.Flag(r, "off"), AcceptLoss: handler.Flag(r, "accept_loss")}, 0
+	d := api.Departure{Off: handler.Flag(r, "off"), AcceptLoss: handler.Flag(r, "accept_loss")}
+	started := 0
 	for a := range s.View(r).Open(n.ID) {
 		if a.State == fsm.AttemptStarted {
 			started++

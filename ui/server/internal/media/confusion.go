@@ -19,7 +19,8 @@ import (
 func (t *table) charts(out *api.Table) {
 	var curves []api.PRCurve
 	if p := t.predictions(); p != nil {
-		out.Confusion, curves = p.confusion(), p.curves()
+		out.Confusion = p.confusion()
+		curves = p.curves()
 	} else {
 		curves = t.readyCurves()
 		if curves == nil {
@@ -34,7 +35,8 @@ func (t *table) charts(out *api.Table) {
 		for _, c := range curves {
 			sum += c.AP
 		}
-		out.Curves, out.MeanAP = curves[:min(len(curves), maxCurves)], new(sum/float64(len(curves)))
+		out.Curves = curves[:min(len(curves), maxCurves)]
+		out.MeanAP = new(sum / float64(len(curves)))
 	}
 }
 
@@ -67,19 +69,22 @@ var wholeNumber = sync.OnceValue(func() *regexp.Regexp {
 // readyMatrix reads a square matrix of counts as pandas, numpy and spreadsheets write it. Rows are
 // the actual classes.
 func (t *table) readyMatrix() *api.Confusion {
-	header, rows := t.header, slices.DeleteFunc(slices.Clone(t.rows), func(r row) bool {
+	header := t.header
+	rows := slices.DeleteFunc(slices.Clone(t.rows), func(r row) bool {
 		return isTotal(r.cells[0]) || (strings.HasPrefix(r.cells[0], "#") && len(r.cells) == 1)
 	})
 	// The classes are numbers.
 	if len(rows) > 0 && header == nil && len(rows) == len(rows[0].cells)+1 {
-		header, rows = rows[0].cells, rows[1:]
+		header = rows[0].cells
+		rows = rows[1:]
 	}
 	if len(rows) < 2 {
 		return nil
 	}
 	width := len(rows[0].cells)
 	if len(header) > 0 && isTotal(header[len(header)-1]) {
-		header, width = header[:len(header)-1], width-1
+		header = header[:len(header)-1]
+		width = width - 1
 	}
 	if len(header) == width-1 { // R omits the corner cell
 		header = append([]string{""}, header...)
@@ -97,7 +102,8 @@ func (t *table) readyMatrix() *api.Confusion {
 		// Never occurs as an actual class.
 		predicted[j] = slices.Index(m.Classes, name)
 		if predicted[j] < 0 {
-			predicted[j], m.Classes = len(m.Classes), append(m.Classes, name)
+			predicted[j] = len(m.Classes)
+			m.Classes = append(m.Classes, name)
 		}
 	}
 	ones := true // on the diagonal, as in a correlation matrix
@@ -154,7 +160,8 @@ func (t *table) matrixNames(header []string, rows []row, width int) (columns, ac
 			shared++
 		}
 	}
-	named, distinct := t.namedConfusion(), len(slices.Compact(slices.Sorted(slices.Values(actual)))) == len(actual)
+	named := t.namedConfusion()
+	distinct := len(slices.Compact(slices.Sorted(slices.Values(actual)))) == len(actual)
 	_, numeric := t.number(rows[0].cells[0])
 	sharesClasses := header != nil && distinct && shared >= 2
 	sharesAll := shared == len(rows) && shared == width-1

@@ -44,13 +44,16 @@ func curveOf(class string, guesses []guess, positives float64) api.PRCurve {
 // for a chart.
 func thinned(class string, points []point) api.PRCurve {
 	c := api.PRCurve{Class: class, Recall: []float64{}, Precision: []float64{}}
-	before, kept := 0.0, point{-1, -1}
+	before := 0.0
+	kept := point{-1, -1}
 	for i, p := range points {
 		c.AP += (p.recall - before) * p.precision
 		before = p.recall
 		far := p.recall-kept.recall >= 1.0/maxPoints || (len(c.Recall) < 2*maxPoints && max(p.precision-kept.precision, kept.precision-p.precision) >= 0.02)
 		if len(points) <= maxPoints || far || i == len(points)-1 {
-			c.Recall, c.Precision, kept = append(c.Recall, p.recall), append(c.Precision, p.precision), p
+			c.Recall = append(c.Recall, p.recall)
+			c.Precision = append(c.Precision, p.precision)
+			kept = p
 		}
 	}
 	return c
@@ -60,12 +63,15 @@ func thinned(class string, points []point) api.PRCurve {
 // returns nil for other tables. Per-epoch metrics and per-class reports have those columns too, but
 // are not curves.
 func (t *table) readyCurves() (curves []api.PRCurve) {
-	precision, recall, class := t.column("precision precisions prec 정밀도"), t.column("recall recalls rec 재현율"), t.column("class classname classid category label name model 클래스")
+	precision := t.column("precision precisions prec 정밀도")
+	recall := t.column("recall recalls rec 재현율")
+	class := t.column("class classname classid category label name model 클래스")
 	if precision < 0 || recall < 0 || slices.ContainsFunc(t.header, formats.IsStep) || t.column("support fold seed") >= 0 {
 		return nil
 	}
 	var names []string
-	points, scale := map[string][]point{}, 1.0
+	points := map[string][]point{}
+	scale := 1.0
 	for _, r := range t.fullRows() {
 		x, okX := t.numberAt(r, recall)
 		y, okY := t.numberAt(r, precision)

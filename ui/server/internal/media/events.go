@@ -150,7 +150,8 @@ func (x *EventIndex) Scan(f *runs.Reader, limit int, deadline time.Time) (done b
 		if len(head) < recordHead || binary.LittleEndian.Uint32(head[8:]) != recordSum(head[:8]) {
 			break
 		}
-		from, length := x.offset+recordHead, binary.LittleEndian.Uint64(head)
+		from := x.offset + recordHead
+		length := binary.LittleEndian.Uint64(head)
 		if room := f.Size - from - recordTail; room < 0 || length > uint64(room) {
 			break // still being written
 		}
@@ -158,7 +159,8 @@ func (x *EventIndex) Scan(f *runs.Reader, limit int, deadline time.Time) (done b
 		if w.err != nil {
 			break
 		}
-		x.Images, x.offset = images, from+int64(length)+recordTail
+		x.Images = images
+		x.offset = from + int64(length) + recordTail
 		if n%16 == 0 && time.Now().After(deadline) {
 			return false, nil
 		}
@@ -206,7 +208,8 @@ func (w *wire) peek(at, n int64) []byte {
 	}
 	if at < w.at || at+n > w.at+int64(len(w.window)) {
 		size := int(min(windowSize, w.file.Size-at))
-		w.window, w.at = slices.Grow(w.window[:0], size)[:size], at
+		w.window = slices.Grow(w.window[:0], size)[:size]
+		w.at = at
 		if _, w.err = io.ReadFull(io.NewSectionReader(w.file, at, int64(size)), w.window); w.err != nil {
 			return nil
 		}
@@ -223,7 +226,8 @@ func (w *wire) fields(in extent, each func(num protowire.Number, value uint64, b
 		if n < 0 {
 			return
 		}
-		value, size := uint64(0), -1
+		value := uint64(0)
+		size := -1
 		switch kind {
 		case protowire.VarintType, protowire.BytesType:
 			value, size = protowire.ConsumeVarint(b[n:])
@@ -249,7 +253,9 @@ func (w *wire) fields(in extent, each func(num protowire.Number, value uint64, b
 // event appends the images of an Event to list.
 func (w *wire) event(list []EventImage, in extent) []EventImage {
 	w.budget = maxFields
-	first, step, written := len(list), int64(0), w.file.Modified
+	first := len(list)
+	step := int64(0)
+	written := w.file.Modified
 	w.fields(in, func(num protowire.Number, value uint64, body extent) {
 		switch num {
 		case eventWall:
@@ -267,7 +273,8 @@ func (w *wire) event(list []EventImage, in extent) []EventImage {
 		}
 	})
 	for i := first; i < len(list); i++ {
-		list[i].step, list[i].written = step, written
+		list[i].step = step
+		list[i].written = written
 	}
 	return list
 }
@@ -275,7 +282,8 @@ func (w *wire) event(list []EventImage, in extent) []EventImage {
 // value appends the images of a Summary.Value to list. PyTorch writes one Image message. TensorFlow
 // 2 writes a tensor of strings: the width, the height, and then the images.
 func (w *wire) value(list []EventImage, in extent) []EventImage {
-	first, tag := len(list), extent{}
+	first := len(list)
+	tag := extent{}
 	images := func(in extent, field protowire.Number) {
 		w.fields(in, func(num protowire.Number, _ uint64, body extent) {
 			size := body.to - body.from

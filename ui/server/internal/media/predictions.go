@@ -37,7 +37,10 @@ type prediction struct {
 // predictions reads a table with labels and either predictions or scores. It returns nil for other
 // tables.
 func (t *table) predictions() *predictions {
-	actual, predicted, score, weight := t.column(actualNames), t.column(predictedNames), t.column(scoreNames), t.column(countNames)
+	actual := t.column(actualNames)
+	predicted := t.column(predictedNames)
+	score := t.column(scoreNames)
+	weight := t.column(countNames)
 	if actual < 0 {
 		return nil
 	}
@@ -145,7 +148,8 @@ func (p *predictions) read(t *table, actual, predicted, weight int, scores []int
 		return i, true
 	}
 	for _, r := range t.lastStep(t.fullRows()) {
-		x, ok := prediction{predicted: -1, weight: 1}, false
+		x := prediction{predicted: -1, weight: 1}
+		ok := false
 		x.actual, ok = classAt(r, actual)
 		if ok && predicted >= 0 {
 			x.predicted, ok = classAt(r, predicted)
@@ -249,7 +253,8 @@ func (p *predictions) positive() int {
 	}
 	low, high := [2]float64{math.Inf(1), math.Inf(1)}, [2]float64{math.Inf(-1), math.Inf(-1)}
 	for _, x := range p.list {
-		low[x.predicted], high[x.predicted] = min(low[x.predicted], x.scores[0]), max(high[x.predicted], x.scores[0])
+		low[x.predicted] = min(low[x.predicted], x.scores[0])
+		high[x.predicted] = max(high[x.predicted], x.scores[0])
 	}
 	for _, class := range []int{1, 0} {
 		// A threshold separates the predictions, and the confidence in one of two classes is never

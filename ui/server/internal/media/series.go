@@ -38,7 +38,8 @@ func Group(files []runs.File, attempt int, images ...EventImage) []*Series {
 		shapes[key] = append(shapes[key], n)
 	}
 	for _, names := range shapes {
-		s, kind := newShape(names), KindOf(names[0].file.Path)
+		s := newShape(names)
+		kind := KindOf(names[0].file.Path)
 		slot, axis := s.stepSlot()
 		s.place(slot, func(n *name, dir, sample string) {
 			step := 0.0
@@ -82,10 +83,13 @@ func (g groups) series() []*Series {
 	found := map[origin][]*session{}
 	for o, s := range g {
 		if o.events == "" {
-			s.dir, o.dir = o.dir, stableDir(o.dir)
+			s.dir = o.dir
+			o.dir = stableDir(o.dir)
 		} else {
 			dir := path.Dir(o.events)
-			s.dir, o.dir, o.events = path.Join(dir, o.dir), path.Join(stableEventDir(dir), o.dir), ""
+			s.dir = path.Join(dir, o.dir)
+			o.dir = path.Join(stableEventDir(dir), o.dir)
+			o.events = ""
 		}
 		found[o] = append(found[o], s)
 	}
@@ -122,26 +126,31 @@ func numberDuplicates(list []api.MediaFile) (found bool) {
 			first = i
 			continue
 		}
-		list[i].Sample, found = nth(list[i].Sample, i-first), true
+		list[i].Sample = nth(list[i].Sample, i-first)
+		found = true
 	}
 	return found
 }
 
 func newSeries(about api.MediaSeries, files []api.MediaFile) *Series {
 	s := &Series{MediaSeries: about, All: files}
-	s.Steps, s.Files, s.Newest = []float64{}, len(files), files[0]
+	s.Steps = []float64{}
+	s.Files = len(files)
+	s.Newest = files[0]
 	samples := map[string]bool{}
 	for i, f := range files {
 		samples[f.Sample] = true
 		switch {
 		case s.Axis != "" && (i == 0 || f.Step != files[i-1].Step):
-			s.Steps, s.Newest = append(s.Steps, f.Step), f
+			s.Steps = append(s.Steps, f.Step)
+			s.Newest = f
 		case s.Axis == "" && f.ModifiedAt.After(s.Newest.ModifiedAt):
 			s.Newest = f
 		}
 	}
 	names := slices.SortedFunc(maps.Keys(samples), natural)
-	s.Samples, s.SampleCount = slices.Clone(names[:min(len(names), maxSamples)]), len(names)
+	s.Samples = slices.Clone(names[:min(len(names), maxSamples)])
+	s.SampleCount = len(names)
 	return s
 }
 
@@ -196,7 +205,8 @@ func natural(a, b string) int {
 			if a[i] != b[j] {
 				return cmp.Compare(a[i], b[j])
 			}
-			i, j = i+1, j+1
+			i = i + 1
+			j = j + 1
 			continue
 		}
 		x, y := significant(a, &i), significant(b, &j)

@@ -126,7 +126,10 @@ func (s *shape) looksLikeTime(slot int) bool {
 	if len(values) < 2 || slices.ContainsFunc(values, func(v float64) bool { return v != math.Trunc(v) }) {
 		return false
 	}
-	round, ordered, slow, skips := 0, true, 0, 0
+	round := 0
+	ordered := true
+	slow := 0
+	skips := 0
 	for i := 1; i < len(values); i++ {
 		gap := written[values[i]].Sub(written[values[i-1]])
 		ordered = ordered && gap >= 0
@@ -183,7 +186,8 @@ func (s *shape) place(step int, each func(n *name, dir, sample string)) {
 		for slot, number := range n.numbers {
 			if l := s.labels[slot]; number.from >= at && timely[slot] {
 				if slot != step && l.axis == "" {
-					sample, at = join(sample, n.stem[at:number.from]+"*"), number.to
+					sample = join(sample, n.stem[at:number.from]+"*")
+					at = number.to
 					continue
 				}
 				sample = join(sample, n.stem[at:max(at, number.from-l.before)])

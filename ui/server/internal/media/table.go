@@ -104,7 +104,8 @@ func parseTable(file string, data []byte) *table {
 	})
 	t.rows = t.rows[max(first, 0):]
 	if len(t.rows) > 0 && slices.ContainsFunc(t.rows[0].cells, func(c string) bool { _, is := t.number(c); return !is }) {
-		t.header, t.rows = t.rows[0].cells, t.rows[1:]
+		t.header = t.rows[0].cells
+		t.rows = t.rows[1:]
 		t.header[0] = strings.TrimPrefix(t.header[0], "# ") // as numpy writes a header
 		// A program that appends to its file writes the header again.
 		t.rows = slices.DeleteFunc(t.rows, func(r row) bool { return slices.Equal(r.cells, t.header) })
@@ -141,14 +142,16 @@ func count(cells []string, text string) (n int) {
 // separatorOf chooses the separator that yields the most rows of equal width. The comma loses a
 // tie, since it may be a decimal separator.
 func separatorOf(text []byte) rune {
-	best, most := ',', 0
+	best := ','
+	most := 0
 	for _, sep := range "\t;|, " {
 		rows := split(text[:min(len(text), 1<<20)], sep, probedRows)
 		if sep == ' ' && most > 0 {
 			break
 		}
 		if width, n := usualWidth(rows); width > 1 && n > most {
-			best, most = sep, n
+			best = sep
+			most = n
 		}
 	}
 	return best
@@ -161,7 +164,8 @@ func usualWidth(rows []row) (width, n int) {
 		w := len(r.cells)
 		widths[w]++
 		if widths[w] > n || (widths[w] == n && w > width) {
-			width, n = w, widths[w]
+			width = w
+			n = widths[w]
 		}
 	}
 	return width, n
@@ -170,7 +174,10 @@ func usualWidth(rows []row) (width, n int) {
 // split reads up to limit non-empty rows.
 func split(text []byte, sep rune, limit int) (rows []row) {
 	r := csv.NewReader(bytes.NewReader(text))
-	r.Comma, r.LazyQuotes, r.FieldsPerRecord, r.TrimLeadingSpace = sep, true, -1, sep != '\t'
+	r.Comma = sep
+	r.LazyQuotes = true
+	r.FieldsPerRecord = -1
+	r.TrimLeadingSpace = sep != '\t'
 	for len(rows) < limit {
 		cells, err := r.Read()
 		if err != nil { // with lazy quotes, only EOF

@@ -81,7 +81,9 @@ func (t *Thumbnails) cached(key string) (Thumbnail, bool) {
 
 func (t *Thumbnails) keep(key string, made Thumbnail) {
 	if t.newer == nil || t.size > keptBytes {
-		t.older, t.newer, t.size = t.newer, map[string]Thumbnail{}, 0
+		t.older = t.newer
+		t.newer = map[string]Thumbnail{}
+		t.size = 0
 	}
 	t.newer[key] = made
 	t.size += len(key) + len(made.Data)
@@ -151,7 +153,8 @@ func encode(small *image.RGBA) (Thumbnail, error) {
 	if small.Opaque() {
 		err = jpeg.Encode(&b, small, &jpeg.Options{Quality: 88})
 	} else {
-		kind, err = "image/png", png.Encode(&b, small)
+		kind = "image/png"
+		err = png.Encode(&b, small)
 	}
 	if err != nil {
 		return Thumbnail{}, fmt.Errorf("encode thumbnail: %w", err)

@@ -31,7 +31,8 @@ func TestTrackersNameTheirSteps(t *testing.T) {
 		n := 0
 		for _, f := range files {
 			if IsResult(f) {
-				files[n], n = f, n+1
+				files[n] = f
+				n = n + 1
 			}
 		}
 		if got, want := told(Group(files[:n], 1)), short.Replace(c.want); got != want {

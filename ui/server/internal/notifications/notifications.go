@@ -39,7 +39,8 @@ type Notifier interface {
 // List lists the subscriptions of the caller and of projects. An administrator sees those of all
 // users.
 func (s *Handlers) List(w http.ResponseWriter, r *http.Request) error {
-	view, caller := s.View(r), handler.CallerOf(r)
+	view := s.View(r)
+	caller := handler.CallerOf(r)
 	out := api.Notifications{Subscriptions: []api.Subscription{}}
 	for x := range view.Subscriptions() {
 		if mine := ownSubscription(caller, x); mine || (x.Project != "" && !view.HidesProject(x.Project)) {
@@ -62,7 +63,8 @@ func subscription(v fsm.View, x *fsm.Subscription, mine bool) api.Subscription {
 		CreatedAt: x.CreatedAt, ProblemAt: api.TimeOrNull(x.ProblemAt),
 	}
 	if mine {
-		out.URL, out.Problem = x.URL, x.Problem
+		out.URL = x.URL
+		out.Problem = x.Problem
 		out.Warnings = present.WarnNotify(v, x.URL)
 	}
 	return out
@@ -142,13 +144,15 @@ func (s *Handlers) Unsubscribe(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (s *Handlers) Test(w http.ResponseWriter, r *http.Request, q api.NotificationTest) error {
-	address, chosen := q.URL, ""
+	address := q.URL
+	chosen := ""
 	if q.ID != "" {
 		x, err := s.theirSubscription(r, q.ID)
 		if err != nil {
 			return err
 		}
-		address, chosen = x.URL, x.Language
+		address = x.URL
+		chosen = x.Language
 	}
 	if _, err := channel.Parse(address); err != nil {
 		return invalid(err)

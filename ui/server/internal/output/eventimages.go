@@ -26,7 +26,8 @@ func (l *listing) advance(ctx context.Context, from runaccess.Source, run runs.R
 			if x == nil {
 				x = new(media.EventIndex)
 			}
-			kept[f.Path], l.images = x, l.images+len(x.Images)
+			kept[f.Path] = x
+			l.images = l.images + len(x.Images)
 		}
 		l.indexes = kept
 	}
@@ -93,7 +94,8 @@ func (s *Files) sum(ctx context.Context, run runs.Ref, name string, part runs.Pa
 		if part.From+int64(part.Most) > image.Size {
 			return nil, runs.ErrChanged
 		}
-		name, part.From = image.File, image.Offset+part.From
+		name = image.File
+		part.From = image.Offset + part.From
 	}
 	return s.files(ctx).Sum(ctx, run, name, part)
 }

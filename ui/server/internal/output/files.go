@@ -172,7 +172,9 @@ func (s *Files) List(w http.ResponseWriter, r *http.Request) error {
 	}
 	out.Ranks = len(q.attempt.Gang)
 	out.Environments = page.Environments
-	out.Next, out.Passed, out.Source = page.Next, page.Omitted, cmp.Or(q.presenter.NodeName(page.Source), page.Source)
+	out.Next = page.Next
+	out.Passed = page.Omitted
+	out.Source = cmp.Or(q.presenter.NodeName(page.Source), page.Source)
 	if len(page.Files)+len(page.Missing) == 0 && cursor == "" && page.Source != "" && page.Source != id && q.isMember() {
 		out.Note = out.Codes.Say("note", message.New("api.files_not_copied", "node", name))
 	}
@@ -190,7 +192,8 @@ func (s *Files) List(w http.ResponseWriter, r *http.Request) error {
 		out.Missing = append(out.Missing, describe(f, ""))
 	}
 	if len(out.Missing) > 0 {
-		out.Lost, out.MissingNote = page.Lost, out.Codes.Say("missing_note", q.missingNote(page.Lost))
+		out.Lost = page.Lost
+		out.MissingNote = out.Codes.Say("missing_note", q.missingNote(page.Lost))
 	}
 	out.Symlinks = page.Symlinks
 	out.DirLinks = map[string]string{}

@@ -74,7 +74,8 @@ func (all *listings) of(run runs.Ref) (*listing, *grouped) {
 	}
 	l.used = time.Now()
 	for {
-		total, oldest := 0, run
+		total := 0
+		oldest := run
 		for ref, x := range all.byRun {
 			total += x.size + maxListed/1000
 			if x.used.Before(all.byRun[oldest].used) {
@@ -133,9 +134,13 @@ func (all *listings) get(ctx context.Context, from runaccess.Source, run runs.Re
 	}
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	l.done, l.size = done, count
+	l.done = done
+	l.size = count
 	if over {
-		l.files, l.cursor, l.spent, l.listed = nil, "", 0, false
+		l.files = nil
+		l.cursor = ""
+		l.spent = 0
+		l.listed = false
 	}
 	return done, nil
 }

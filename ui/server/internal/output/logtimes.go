@@ -24,7 +24,8 @@ func (s *Logs) Times(w http.ResponseWriter, r *http.Request) error {
 	if a == nil || a.file != "" { // only the output has times
 		return handler.Answer(w, http.StatusOK, out)
 	}
-	out.Attempt, out.Ended = a.Number, !a.Open()
+	out.Attempt = a.Number
+	out.Ended = !a.Open()
 	marks, err := s.files(r.Context()).OutputTimes(r.Context(), runs.Of(a.Attempt), q.from, maxTimes)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, runs.ErrLost) && !errors.Is(err, outlog.ErrNoTimes) {
 		return s.logError(r, a, err)

@@ -93,7 +93,8 @@ func (s *Files) series(r *http.Request, q asked, refresh bool) (series []*media.
 		return nil, out, nil
 	}
 	add := func(g *grouped) {
-		series, out.Listing = media.Join(series, g.series), out.Listing || g.partial
+		series = media.Join(series, g.series)
+		out.Listing = out.Listing || g.partial
 		if g.cut {
 			out.Note = out.Codes.Say("note", message.New("media.many_files", "limit", maxMediaFiles))
 		}
@@ -146,7 +147,9 @@ func (s *Files) MediaFiles(w http.ResponseWriter, r *http.Request) error {
 	if i < 0 {
 		return api.NewError(http.StatusNotFound, message.New("media.no_series", "series", message.Clip(id, 100), "experiment", q.e.ID))
 	}
-	out, anyStep, anySample := api.MediaFiles{Files: []api.MediaFile{}}, !query.Has("step"), !query.Has("sample")
+	out := api.MediaFiles{Files: []api.MediaFile{}}
+	anyStep := !query.Has("step")
+	anySample := !query.Has("sample")
 	for _, f := range series[i].All {
 		if (anyStep || f.Step == step) && (anySample || f.Sample == sample) {
 			out.Total++

@@ -70,7 +70,8 @@ func (s *Metrics) Get(w http.ResponseWriter, r *http.Request) error {
 	case err != nil:
 		return s.NotNow(r, err, message.New("api.metrics_unavailable", "node", node))
 	}
-	m.Series, m.Notes = api.NonNil(got.Series), got.Notes
+	m.Series = api.NonNil(got.Series)
+	m.Notes = got.Notes
 	return handler.Answer(w, http.StatusOK, m)
 }
 

@@ -64,9 +64,11 @@ func pageOfPass(ctx context.Context, from runaccess.Source, run runs.Ref, cursor
 	case pass == "" && (page.Next == "" || len(auxiliary) == 0):
 		page.Files = append(results, auxiliary...)
 	case page.Next == "":
-		page.Files, page.Next = results, auxiliaryPass
+		page.Files = results
+		page.Next = auxiliaryPass
 	default:
-		page.Files, page.Next = results, auxiliaryFollows+page.Next
+		page.Files = results
+		page.Next = auxiliaryFollows + page.Next
 	}
 	return page, nil
 }

@@ -62,7 +62,8 @@ func (s *Metrics) curvesOfAll(ctx context.Context, presenter *present.Presenter,
 func (s *Metrics) draw(ctx context.Context, m *api.Metrics, q curves.MetricsRequest) error {
 	got, err := s.curves(ctx, m, q, true)
 	if err == nil {
-		m.Series, m.Notes = api.NonNil(got.Series), got.Notes
+		m.Series = api.NonNil(got.Series)
+		m.Notes = got.Notes
 	}
 	return err
 }

@@ -62,7 +62,8 @@ func (s *Files) ViewFile(w http.ResponseWriter, r *http.Request) error {
 	}
 	defer func() { _ = f.Close() }()
 	tag := fmt.Sprintf(`"%s-%d-%s-%d"`, q.attempt.Token, q.rank, f.Version, side)
-	content, kind := io.ReadSeeker(f), ""
+	content := io.ReadSeeker(f)
+	kind := ""
 	if side > 0 && media.KindOf(f.Path) == api.MediaImage && r.Header.Get("If-None-Match") != tag {
 		small, err := s.thumbnails.Of(r.Context(), tag+f.Path, f, f.Size, side)
 		if errors.Is(err, media.ErrTooLarge) {
@@ -72,7 +73,8 @@ func (s *Files) ViewFile(w http.ResponseWriter, r *http.Request) error {
 			return s.fileError(r, q, f.Path, err)
 		}
 		if small.Data != nil {
-			content, kind = bytes.NewReader(small.Data), small.Type
+			content = bytes.NewReader(small.Data)
+			kind = small.Type
 		}
 	}
 	h := w.Header()

@@ -112,7 +112,9 @@ func (s *Handlers) Patch(w http.ResponseWriter, r *http.Request, p api.ProjectPa
 		if err != nil {
 			return err
 		}
-		c.Tags, c.AddTags, c.RemoveTags = edit.Tags, edit.AddTags, edit.RemoveTags
+		c.Tags = edit.Tags
+		c.AddTags = edit.AddTags
+		c.RemoveTags = edit.RemoveTags
 		if p.OnResume != nil {
 			c.OnResume = &edit.OnResume
 		}
@@ -195,7 +197,9 @@ func (s *Handlers) overviews(r *http.Request, only string) []api.Project {
 // experiment. If only is set, it returns just that project. The goals are those that apply to the
 // runs of user.
 func projects(view fsm.View, only, user string, now time.Time) []api.Project {
-	by, presenter, expiries := map[string]*summary{}, present.New(view), view.Expiries()
+	by := map[string]*summary{}
+	presenter := present.New(view)
+	expiries := view.Expiries()
 	readings := view.Readings()
 	for e := range view.Experiments() {
 		if e.Hidden || (only != "" && e.Project != only) {
@@ -227,14 +231,23 @@ func projects(view fsm.View, only, user string, now time.Time) []api.Project {
 
 func newSummary(presenter *present.Presenter, first *fsm.Experiment, user string) *summary {
 	p := &summary{presenter: presenter, users: map[string]bool{}}
-	p.Name, p.Counts, p.FirstAt, p.Tags, p.Activity = first.Project, map[fsm.Status]int{}, first.CreatedAt, []string{}, make([]int, activeDays)
+	p.Name = first.Project
+	p.Counts = map[fsm.Status]int{}
+	p.FirstAt = first.CreatedAt
+	p.Tags = []string{}
+	p.Activity = make([]int, activeDays)
 	p.Readers = []string{}
 	p.KeepDefault = present.KeepWords(presenter.View.DefaultKeep())
 	p.scoring = presenter.View.Scoring(presenter.View.Scope(first.Project, user))
-	p.Metric, p.Goal = p.scoring.Metric, string(p.scoring.Goal)
+	p.Metric = p.scoring.Metric
+	p.Goal = string(p.scoring.Goal)
 	if said := presenter.View.Project(first.Project); said != nil {
-		p.Tags, p.Notes, p.Keep = api.NonNil(said.Tags), said.Notes, present.KeepWords(said.Keep)
-		p.Private, p.Readers, p.Owner = said.Private, api.NonNil(said.Readers), said.Owner
+		p.Tags = api.NonNil(said.Tags)
+		p.Notes = said.Notes
+		p.Keep = present.KeepWords(said.Keep)
+		p.Private = said.Private
+		p.Readers = api.NonNil(said.Readers)
+		p.Owner = said.Owner
 	}
 	return p
 }
@@ -270,7 +283,8 @@ const maxRecords = 50
 // rank fills in the fields that depend on the project's ranking metric.
 func (p *summary) rank() {
 	reported := analysis.Reported(p.experiments)
-	p.Metrics, p.Records = api.NonNil(slices.Sorted(maps.Keys(reported))), []api.BestSoFar{}
+	p.Metrics = api.NonNil(slices.Sorted(maps.Keys(reported)))
+	p.Records = []api.BestSoFar{}
 	p.Ranking = analysis.RankingOf(p.scoring, p.experiments)
 	var latest *fsm.Experiment
 	var open *fsm.Batch
@@ -320,7 +334,9 @@ func (s *Handlers) editProjectForOlder(r *http.Request, c *fsm.SetProject) error
 		return handler.ChangedMeanwhile()
 	}
 	c.Tags = handler.Retagged(c.Tags, p.Tags, c.AddTags, c.RemoveTags)
-	c.Seen, c.AddTags, c.RemoveTags = "", nil, nil
+	c.Seen = ""
+	c.AddTags = nil
+	c.RemoveTags = nil
 	return nil
 }
 

@@ -41,7 +41,8 @@ func (s *Handlers) PreviewRules(w http.ResponseWriter, r *http.Request, q api.Ru
 	}
 	preview := s.preview(r, v, q, rules)
 	if metric, changes := ruledGoal(s.scoringOf(r, q.Project), q.Rules, nil); changes {
-		preview.Metric, preview.Goal = metric, string(metricname.GuessGoal(metric))
+		preview.Metric = metric
+		preview.Goal = string(metricname.GuessGoal(metric))
 	}
 	return handler.Answer(w, http.StatusOK, preview)
 }
@@ -72,7 +73,8 @@ func ruledGoal(p fsm.Scoring, add, remove []string) (metric string, changes bool
 // patchRules adds the rules of a patch to c, with the goal that follows from them. It returns the
 // added rules.
 func patchRules(c *fsm.SetProject, p api.ProjectPatch, current fsm.Scoring, project *fsm.Project) ([]*printed.Rule, error) {
-	c.AddRules, c.RemoveRules = *cmp.Or(p.AddRules, new([]string)), *cmp.Or(p.RemoveRules, new([]string))
+	c.AddRules = *cmp.Or(p.AddRules, new([]string))
+	c.RemoveRules = *cmp.Or(p.RemoveRules, new([]string))
 	c.RemoveRules = slices.DeleteFunc(c.RemoveRules, func(rule string) bool { return !slices.Contains(current.Rules, rule) })
 	if err := keepCommonRules(c, project); err != nil {
 		return nil, err
@@ -92,7 +94,9 @@ func patchRules(c *fsm.SetProject, p api.ProjectPatch, current fsm.Scoring, proj
 		}
 		metric = "" // the goal's rule was removed
 	}
-	c.Metric, c.Goal, c.MetricOfRule = &metric, &goal, metric != ""
+	c.Metric = &metric
+	c.Goal = &goal
+	c.MetricOfRule = metric != ""
 	return rules, nil
 }
 

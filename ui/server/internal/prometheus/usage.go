@@ -22,7 +22,8 @@ func sortedWhose[V any](m map[whose]V) []whose {
 // over all nodes is correct.
 func (x *exposition) usage(s *Exporter, v fsm.View) {
 	used, running := s.usedHere(v)
-	all, machine := sortedWhose(used), s.NodeName
+	all := sortedWhose(used)
+	machine := s.NodeName
 	if n := v.Node(s.NodeID); n != nil {
 		machine = n.Name // the name used in the machine series
 	}
@@ -104,7 +105,8 @@ type whose struct{ user, project string }
 // usedHere sums the usage of this machine since it became a member. running marks the users and
 // projects that have attempts here now.
 func (s *Exporter) usedHere(v fsm.View) (used map[whose]fsm.Used, running map[whose]bool) {
-	used, running = map[whose]fsm.Used{}, map[whose]bool{}
+	used = map[whose]fsm.Used{}
+	running = map[whose]bool{}
 	v.Usage(0, s.Cluster.Now().Add(-usageLag), func(k fsm.UsageKey, u fsm.Used) {
 		if k.Node == s.NodeID {
 			sum := used[whose{k.User, k.Project}]

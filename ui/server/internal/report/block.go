@@ -75,7 +75,8 @@ func (b *block) fail(line int, key string, m message.Message) {
 
 func problemAt(line int, key string, m message.Message) api.Problem {
 	p := api.NewProblem(key, m)
-	p.Line, p.Column = line, 1
+	p.Line = line
+	p.Column = 1
 	return p
 }
 
@@ -92,7 +93,8 @@ func parseBlock(source docs.Block) *block {
 			continue
 		}
 		key, value, found := strings.Cut(line, ":")
-		key, value = strings.ToLower(strings.TrimSpace(key)), strings.TrimSpace(value)
+		key = strings.ToLower(strings.TrimSpace(key))
+		value = strings.TrimSpace(value)
 		switch near := spec.Nearest(key, known); {
 		case len(b.Problems) >= 10:
 			return b // probably an unclosed block
@@ -232,7 +234,8 @@ func unbracketed(s string) string {
 func parseList(key, value string, most int) ([]string, message.Message) {
 	value = unbracketed(value) + ","
 	var names []string
-	from, quoted := 0, false
+	from := 0
+	quoted := false
 	for i, r := range value {
 		if r == '"' {
 			quoted = !quoted
@@ -256,7 +259,8 @@ func parseList(key, value string, most int) ([]string, message.Message) {
 
 // parseNumbers parses experiment IDs and ranges, such as "12, #14 20-25".
 func parseNumbers(value string) ([]uint64, message.Message) {
-	all, listed := map[uint64]bool{}, uint64(0)
+	all := map[uint64]bool{}
+	listed := uint64(0)
 	value = strings.NewReplacer(" - ", "-", "–", "-", "~", "-", "..", "-", "#", "").Replace(unbracketed(value))
 	for word := range strings.FieldsFuncSeq(value, func(r rune) bool { return strings.ContainsRune(",; \t", r) }) {
 		from, to, isRange := strings.Cut(word, "-")

@@ -37,7 +37,9 @@ func Merge(base string, mine, theirs Edit) (merged string, conflicts int) {
 	done := 0
 	for len(changes) > 0 {
 		// Group the changes that overlap or start at the same position.
-		from, to, n := changes[0].Start, changes[0].End, 1
+		from := changes[0].Start
+		to := changes[0].End
+		n := 1
 		for ; n < len(changes) && (changes[n].Start < to || changes[n].Start == from); n++ {
 			to = max(to, changes[n].End)
 		}
@@ -47,7 +49,9 @@ func Merge(base string, mine, theirs Edit) (merged string, conflicts int) {
 			versions[c.side] += base[at[c.side]:c.Start] + c.New
 			at[c.side] = c.End
 		}
-		was, a, b := base[from:to], versions[0]+base[at[0]:to], versions[1]+base[at[1]:to]
+		was := base[from:to]
+		a := versions[0] + base[at[0]:to]
+		b := versions[1] + base[at[1]:to]
 		out.WriteString(base[done:from])
 		switch {
 		case a == was || a == b:
@@ -58,7 +62,8 @@ func Merge(base string, mine, theirs Edit) (merged string, conflicts int) {
 			conflicts++
 			out.WriteString(conflictBegin + mine.By + "\n" + a + conflictMiddle + "\n" + b + conflictEnd + theirs.By + "\n")
 		}
-		done, changes = to, changes[n:]
+		done = to
+		changes = changes[n:]
 	}
 	return out.String() + base[done:], conflicts
 }

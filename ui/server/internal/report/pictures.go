@@ -55,7 +55,8 @@ func newestPictures(series [][]api.MediaFile, pattern string, count int) []api.M
 // matches reports whether pattern matches a file's path, one of its parent directories, or its base
 // name.
 func matches(pattern, file string) bool {
-	pattern, file = strings.Trim(strings.TrimPrefix(pattern, "./"), "/"), norm.NFC.String(file)
+	pattern = strings.Trim(strings.TrimPrefix(pattern, "./"), "/")
+	file = norm.NFC.String(file)
 	fits := func(name string) bool {
 		matched, _ := path.Match(pattern, name) // validated by CheckPattern
 		return matched || name == pattern       // a name may contain brackets

@@ -29,9 +29,12 @@ func sweepState(t testing.TB) fsm.View { return stateWith(t, 0) }
 // stateWith is like sweepState, but adds a sweep with the given number of finished experiments in
 // the project large.
 func stateWith(t testing.TB, more int) fsm.View {
-	state, index, now := fsm.New(), uint64(0), time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
+	state := fsm.New()
+	index := uint64(0)
+	now := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 	apply := func(by string, c fsm.Command) fsm.Result {
-		index, now = index+1, now.Add(time.Minute)
+		index = index + 1
+		now = now.Add(time.Minute)
 		data, err := fsm.Encode(fsm.Entry{By: by, At: now, Command: c})
 		if err != nil {
 			t.Fatal(err)
@@ -50,7 +53,8 @@ func stateWith(t testing.TB, more int) fsm.View {
 	}})
 	apply("bob", &fsm.Submit{Spec: fsm.Spec{Project: "secret", Name: "canary", Command: []string{"true"}, Device: cpu}})
 	apply("bob", &fsm.SetReaders{Project: "secret"})
-	bests, seeds := []float64{0.7, 0.8, 0.9, math.NaN(), 0.99}, fsm.Axis{Key: "seed"}
+	bests := []float64{0.7, 0.8, 0.9, math.NaN(), 0.99}
+	seeds := fsm.Axis{Key: "seed"}
 	for i := range more {
 		bests, seeds.Values = append(bests, math.Sin(float64(i))), append(seeds.Values, fmt.Append(nil, i))
 	}
@@ -163,7 +167,8 @@ func TestBlocksShowTheBestFirst(t *testing.T) {
 
 // BenchmarkContent renders a report with three blocks over a project of 5,000 experiments.
 func BenchmarkContent(b *testing.B) {
-	v, text := stateWith(b, 5000), fence("chart", "project: large")+fence("table", "project: large")+fence("pictures", "project: large")
+	v := stateWith(b, 5000)
+	text := fence("chart", "project: large") + fence("table", "project: large") + fence("pictures", "project: large")
 	for b.Loop() {
 		if c := contentOf(b, v, text); c.Blocks[1].Total != 5000 {
 			b.Fatal(c.Problems)
@@ -286,7 +291,8 @@ func exported(t testing.TB, v fsm.View, text string, l message.Language) string 
 	}
 	_, body, _ := strings.Cut(page, "</head>")
 	d := xml.NewDecoder(strings.NewReader("<html>" + strings.Map(func(r rune) rune { return min(max(r, ' '), '~') }, body)))
-	d.Strict, d.AutoClose = false, xml.HTMLAutoClose
+	d.Strict = false
+	d.AutoClose = xml.HTMLAutoClose
 	allowed := strings.Fields("html body header main h1 h2 h3 h4 h5 h6 p a em strong del code pre ul ol li blockquote hr br img table thead tbody tr th td div span figure figcaption svg path text title")
 	for {
 		token, err := d.Token()
@@ -300,7 +306,8 @@ func exported(t testing.TB, v fsm.View, text string, l message.Language) string 
 			t.Fatalf("%q gives the element %s", text, e.Name.Local)
 		}
 		for _, a := range e.Attr {
-			name, value := a.Name.Local, strings.ToLower(a.Value)
+			name := a.Name.Local
+			value := strings.ToLower(a.Value)
 			web := strings.HasPrefix(value, "http") || strings.HasPrefix(value, "mailto:") || strings.HasPrefix(value, "#")
 			fetches := name == "src" && !strings.HasPrefix(value, "data:image/")
 			hasOtherScheme := name == "href" && !web
@@ -390,7 +397,8 @@ func TestMerge(t *testing.T) {
 		var sides [2]string
 		var must []string
 		for i := range rapid.IntRange(0, 12).Draw(t, "lines") {
-			line, kept := fmt.Sprintf("line %d\n", i), 0
+			line := fmt.Sprintf("line %d\n", i)
+			kept := 0
 			base += line
 			for side := range sides {
 				if rapid.IntRange(0, 3).Draw(t, "adds") == 0 {
@@ -398,7 +406,8 @@ func TestMerge(t *testing.T) {
 					sides[side] += must[len(must)-1]
 				}
 				if rapid.IntRange(0, 3).Draw(t, "keeps") > 0 {
-					sides[side], kept = sides[side]+line, kept+1
+					sides[side] = sides[side] + line
+					kept = kept + 1
 				}
 			}
 			if kept == 2 {

@@ -250,7 +250,8 @@ func (p *page) color(b *block) {
 	var later []*api.ReportRun
 	for i := range b.Runs {
 		if color, has := p.colors[b.Runs[i].ID]; has && !taken[color] {
-			b.Runs[i].Color, taken[color] = color, true
+			b.Runs[i].Color = color
+			taken[color] = true
 		} else {
 			later = append(later, &b.Runs[i])
 		}

@@ -48,7 +48,8 @@ func curveOf(run api.ReportRun, s, epochs *api.MetricSeries, axis string) curve 
 		}
 		return float64(list[i])
 	}
-	start, epochAt := at(s.Wall, 0), epochsOf(epochs)
+	start := at(s.Wall, 0)
+	epochAt := epochsOf(epochs)
 	if run.StartedAt != nil {
 		start = min(start, float64(run.StartedAt.Unix()))
 	}
@@ -136,7 +137,8 @@ func (s *scale) linear(v float64) (float64, bool) {
 
 func (s *scale) include(v float64) {
 	if v, ok := s.linear(v); ok {
-		s.low, s.high = min(s.low, v), max(s.high, v)
+		s.low = min(s.low, v)
+		s.high = max(s.high, v)
 	}
 }
 
@@ -147,7 +149,8 @@ func (s *scale) widen(share float64) {
 	if s.high-s.low <= max(1e-9*math.Abs(s.high), 1e-200) {
 		room = max(math.Abs(s.high)*0.05, 0.05)
 	}
-	s.low, s.high = s.low-room, s.high+room
+	s.low = s.low - room
+	s.high = s.high + room
 }
 
 func (s *scale) place(v float64) (float64, bool) {
@@ -157,7 +160,8 @@ func (s *scale) place(v float64) (float64, bool) {
 
 // ticks returns about five round values. They are multiples of unit, such as 60 for minutes.
 func (s *scale) ticks(unit float64) (values []float64) {
-	low, high := s.low/unit, s.high/unit
+	low := s.low / unit
+	high := s.high / unit
 	if s.log && s.high-s.low >= 2 {
 		for e := math.Ceil(s.low); e <= s.high; e += math.Ceil((s.high - s.low) / 6) {
 			values = append(values, math.Pow(10, e))
@@ -175,7 +179,8 @@ func (s *scale) ticks(unit float64) (values []float64) {
 		return values
 	}
 	if s.log {
-		low, high = math.Pow(10, s.low)/unit, math.Pow(10, s.high)/unit
+		low = math.Pow(10, s.low) / unit
+		high = math.Pow(10, s.high) / unit
 	}
 	step := math.Pow(10, math.Floor(math.Log10((high-low)/6)))
 	for _, m := range []float64{1, 2, 5, 10} {
@@ -220,7 +225,8 @@ func drawChart(b *api.ReportBlock, title, axisName string, curves []curve) strin
 		at, _ := y.place(v)
 		fmt.Fprintf(&out, `<path class="grid" d="M%g %.1fH%g"/><text x="%g" y="%.1f" text-anchor="end">%s</text>`, plotLeft, at, plotRight, plotLeft-6, at+4, tickText(v))
 	}
-	unit, label := 1.0, tickText
+	unit := 1.0
+	label := tickText
 	if b.X == "time" {
 		label = func(v float64) string { return formatDuration(time.Duration(v * float64(time.Second))) }
 		for !x.log && unit < 3600 && x.high-x.low > 3*60*unit {

@@ -46,7 +46,8 @@ type runTable struct {
 // means fills a table block that has one row per group of experiments.
 func (p *page) means(ctx context.Context, b *block, all []*fsm.Experiment, notes []message.Message) {
 	o := b.options
-	o.Metrics, o.Rank = b.columns, b.rank
+	o.Metrics = b.columns
+	o.Rank = b.rank
 	if b.rank != "" {
 		o.Goal = b.Ranking.Goal
 	}
@@ -72,7 +73,8 @@ func (p *page) means(ctx context.Context, b *block, all []*fsm.Experiment, notes
 	for _, e := range all {
 		p.notePrivate(e)
 	}
-	b.Means, b.Notes = &t, b.Codes.SayAll("notes", notes)
+	b.Means = &t
+	b.Notes = b.Codes.SayAll("notes", notes)
 }
 
 // table fills the columns of a table block, and returns notes about their values.
@@ -185,7 +187,8 @@ func (t *runTable) addMetrics(name string) bool {
 	hasSeeds := slices.ContainsFunc(t.runs, func(e *fsm.Experiment) bool { return e.Training != nil && e.Training.Averaged })
 	for _, c := range columns {
 		values, notes := t.values.Of(c)
-		t.notes, t.described = append(t.notes, notes...), t.described || c.Name == c.Metric || t.at == api.AtEach
+		t.notes = append(t.notes, notes...)
+		t.described = t.described || c.Name == c.Metric || t.at == api.AtEach
 		best := math.NaN()
 		for i, v := range values {
 			if c.Goal != "" && len(values) > 1 && !t.block.Runs[i].Diverged && analysis.Better(&api.Ranking{Goal: c.Goal}, v, best) {
@@ -212,7 +215,8 @@ func (t *runTable) settingCells(name string) (cells []api.ReportCell, found bool
 	cells = make([]api.ReportCell, len(t.runs))
 	for i, settings := range t.settings {
 		if value := present.FindParam(settings, name); value != nil {
-			cells[i].Text, found = message.Clip(present.ParamText(value), 200), true
+			cells[i].Text = message.Clip(present.ParamText(value), 200)
+			found = true
 		}
 	}
 	return cells, found
@@ -241,22 +245,32 @@ func (t *runTable) addField(name string) bool {
 	case "name", "id": // the first column shows both
 		return true
 	case "status":
-		title, kind, text = message.New("report.column_status"), columnStatus, func(e api.Experiment) string { return string(e.Status) }
+		title = message.New("report.column_status")
+		kind = columnStatus
+		text = func(e api.Experiment) string { return string(e.Status) }
 	case "user":
-		title, text = message.New("report.column_user"), func(e api.Experiment) string { return e.User }
+		title = message.New("report.column_user")
+		text = func(e api.Experiment) string { return e.User }
 	case "project":
-		title, text = message.New("report.column_project"), func(e api.Experiment) string { return e.Project }
+		title = message.New("report.column_project")
+		text = func(e api.Experiment) string { return e.Project }
 	case "node":
-		title, text = message.New("report.column_node"), func(e api.Experiment) string { return strings.Join(e.Nodes, ", ") }
+		title = message.New("report.column_node")
+		text = func(e api.Experiment) string { return strings.Join(e.Nodes, ", ") }
 	case "tags":
-		title, text = message.New("report.column_tags"), func(e api.Experiment) string { return strings.Join(e.Tags, ", ") }
+		title = message.New("report.column_tags")
+		text = func(e api.Experiment) string { return strings.Join(e.Tags, ", ") }
 	case "notes":
-		title, text = message.New("report.column_notes"), func(e api.Experiment) string { return message.Clip(e.Notes, 500) }
+		title = message.New("report.column_notes")
+		text = func(e api.Experiment) string { return message.Clip(e.Notes, 500) }
 	case "gpu_hours":
-		title, kind = message.New("report.column_gpu_hours"), columnMetric
+		title = message.New("report.column_gpu_hours")
+		kind = columnMetric
 		text = func(e api.Experiment) string { return fmt.Sprintf("%.2f", float64(e.GPUSeconds)/3600) }
 	case "duration":
-		title, kind, text = message.New("report.column_duration"), columnMetric, t.duration
+		title = message.New("report.column_duration")
+		kind = columnMetric
+		text = t.duration
 	default:
 		return false
 	}

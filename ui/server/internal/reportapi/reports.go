@@ -72,7 +72,9 @@ func reportSummary(v fsm.View, who handler.Caller, x *fsm.Report) api.ReportSumm
 }
 
 func (s *Handlers) List(w http.ResponseWriter, r *http.Request) error {
-	v, who, q := s.View(r), handler.CallerOf(r), r.URL.Query()
+	v := s.View(r)
+	who := handler.CallerOf(r)
+	q := r.URL.Query()
 	project, user := q.Get("project"), q.Get("user")
 	if user == "me" {
 		user = who.User
@@ -95,7 +97,8 @@ func (s *Handlers) List(w http.ResponseWriter, r *http.Request) error {
 // shownReport returns a report with its content. A deleted report is readable only by users who can
 // restore it.
 func (s *Handlers) shownReport(r *http.Request, id uint64) (api.Report, error) {
-	v, who := s.View(r), handler.CallerOf(r)
+	v := s.View(r)
+	who := handler.CallerOf(r)
 	x, err := readableReport(v, id)
 	if err != nil {
 		return api.Report{}, err
@@ -242,7 +245,8 @@ func (s *Handlers) Merge(w http.ResponseWriter, r *http.Request, q api.ReportMer
 }
 
 func (s *Handlers) Pictures(w http.ResponseWriter, r *http.Request) error {
-	v, q := s.View(r), r.URL.Query()
+	v := s.View(r)
+	q := r.URL.Query()
 	ids, err := handler.ParseIDs(q["id"], report.MaxPictureRuns)
 	if err != nil {
 		return err

@@ -21,7 +21,8 @@ func savedView(who handler.Caller, x *fsm.SavedView) api.SavedView {
 }
 
 func (s *Handlers) ListViews(w http.ResponseWriter, r *http.Request) error {
-	out, project := api.SavedViewsAnswer{Views: []api.SavedView{}}, r.URL.Query().Get("project")
+	out := api.SavedViewsAnswer{Views: []api.SavedView{}}
+	project := r.URL.Query().Get("project")
 	for x := range s.View(r).SavedViews() {
 		if project == "" || x.Project == project {
 			out.Views = append(out.Views, savedView(handler.CallerOf(r), x))
@@ -84,7 +85,9 @@ func setViewAddress(c *fsm.SaveView, v fsm.View, address string) error {
 	if err != nil {
 		return invalid
 	}
-	c.Page, c.Query, c.Project = u.Path, u.RawQuery, u.Query().Get("project")
+	c.Page = u.Path
+	c.Query = u.RawQuery
+	c.Project = u.Query().Get("project")
 	if project, is := strings.CutPrefix(u.Path, "/projects/"); is && project != "" {
 		c.Project = *handler.NFC(&project)
 		c.Page = "/projects/" + url.PathEscape(c.Project)

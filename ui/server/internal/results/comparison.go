@@ -37,7 +37,8 @@ func (s *Handlers) Comparison(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	presenter, list := present.New(s.View(r)), make([]*fsm.Experiment, len(ids))
+	presenter := present.New(s.View(r))
+	list := make([]*fsm.Experiment, len(ids))
 	for i, id := range ids {
 		if list[i], err = handler.Readable(presenter.View, id); err != nil {
 			return err
@@ -74,7 +75,8 @@ func (s *Handlers) compare(ctx context.Context, p *present.Presenter, list []*fs
 			}
 		}
 		differences := present.Differences(known, entries)
-		out.Keys, out.Same = differences.Keys, differences.Same
+		out.Keys = differences.Keys
+		out.Same = differences.Same
 		variantOf := map[string]int{}
 		for _, run := range differences.Runs {
 			id := fingerprint(run.Values)
@@ -107,7 +109,8 @@ func caveats(v fsm.View, list []*fsm.Experiment, x api.ComparedPart, records []r
 		case errors.Is(r.err, errNotRecorded):
 			unrecorded = append(unrecorded, e.ID)
 		case r.err != nil:
-			unread, failure = append(unread, e.ID), r.err
+			unread = append(unread, e.ID)
+			failure = r.err
 		case r.guessed:
 			guessed = append(guessed, e.ID)
 		}
@@ -169,7 +172,8 @@ func (s *Handlers) Setups(ctx context.Context, p *present.Presenter, list []*fsm
 func (s *Handlers) records(ctx context.Context, p *present.Presenter, list []*fsm.Experiment, x part, limit time.Duration, cache *fingerprintCache) []record {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	all, bySource := make([]record, len(list)), map[string][]int{}
+	all := make([]record, len(list))
+	bySource := map[string][]int{}
 	for i, e := range list {
 		if x.source == nil || x.source(p, e) == "" {
 			all[i] = x.read(ctx, p, e)
@@ -206,7 +210,8 @@ func (s *Handlers) readSource(ctx context.Context, v fsm.View, e *fsm.Experiment
 	var expires time.Time
 	// Another run may have the list of an environment snapshot.
 	if r.err != nil && (!errors.Is(r.err, errNotRecorded) || snapshotsOf(v, e) != "") {
-		r.id, expires = unread, s.Cluster.Now().Add(retryTime)
+		r.id = unread
+		expires = s.Cluster.Now().Add(retryTime)
 	}
 	if !errors.Is(ctx.Err(), context.Canceled) && (r.err == nil || hasFiles(v, e)) {
 		cache.put(source, cachedFingerprint{r.id, expires})

@@ -25,7 +25,8 @@ const meansTime = 10 * time.Second
 
 // Means serves the mean and standard deviation of metrics over groups of experiments.
 func (s *Handlers) Means(w http.ResponseWriter, r *http.Request) error {
-	presenter, v := s.Presenter(r.Context(), s.View(r)), r.URL.Query()
+	presenter := s.Presenter(r.Context(), s.View(r))
+	v := r.URL.Query()
 	o := api.TableOptions{
 		By: v["by"], Metrics: v["metric"], Rank: v.Get("rank"), Goal: v.Get("goal"), At: v.Get("at"),
 		Include: v["include"], Sort: v.Get("sort"), Percent: handler.Flag(r, "percent"),
@@ -65,7 +66,8 @@ func (s *Handlers) Means(w http.ResponseWriter, r *http.Request) error {
 // selectRuns returns the experiments that a request for means selects. Unlike a list, it fails if
 // there are none or if a named one is unreadable, since a mean would hide that.
 func (s *Handlers) selectRuns(presenter *present.Presenter, r *http.Request) ([]*fsm.Experiment, present.Query, error) {
-	view, v := presenter.View, r.URL.Query()
+	view := presenter.View
+	v := r.URL.Query()
 	q, err := present.ParseQuery(url.Values{
 		"project": v["project"], "user": v["user"], "status": v["status"], "text": v["text"], "zone": v["zone"],
 	}, handler.CallerOf(r).User, s.Cluster.Now())
@@ -89,7 +91,8 @@ func (s *Handlers) selectRuns(presenter *present.Presenter, r *http.Request) ([]
 			if err != nil {
 				return nil, q, err
 			}
-			batches[e.Batch], q.Sweep = true, e.Batch
+			batches[e.Batch] = true
+			q.Sweep = e.Batch
 		}
 		runs = slices.DeleteFunc(runs, func(e *fsm.Experiment) bool { return !batches[e.Batch] })
 	}
@@ -123,7 +126,8 @@ func (*Handlers) Settings(presenter *present.Presenter, runs []*fsm.Experiment) 
 // all rows, so if ctx has a deadline, Rows continues for as long as it makes progress.
 func (s *Handlers) Rows(ctx context.Context, v fsm.View, runs []*fsm.Experiment, r *api.Ranking) map[*fsm.Experiment]*curves.ResultRow {
 	_, patient := ctx.Deadline()
-	all, left := map[*fsm.Experiment]*curves.ResultRow{}, slices.Clone(runs)
+	all := map[*fsm.Experiment]*curves.ResultRow{}
+	left := slices.Clone(runs)
 	for {
 		rows := s.rows.Fill(ctx, s.Metrics.Charts, v, left, r.Metric, fsm.Goal(r.Goal))
 		maps.Copy(all, rows)

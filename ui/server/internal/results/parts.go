@@ -84,7 +84,8 @@ func codeSource(p *present.Presenter, e *fsm.Experiment) string {
 // readCode identifies code by the content of its files. The digest of a snapshot would not do,
 // because it also covers the commit and the directory from which it was taken.
 func (s *Handlers) readCode(ctx context.Context, p *present.Presenter, e *fsm.Experiment) record {
-	values, git := map[string]string{"script": scriptOf(p, e)}, ""
+	values := map[string]string{"script": scriptOf(p, e)}
+	git := ""
 	if digest := p.View.Spec(e).Code; digest != "" {
 		code, err := s.Code.Store.Snapshot(ctx, digest)
 		if err != nil {

@@ -71,7 +71,8 @@ func (s *Handlers) Table(w http.ResponseWriter, r *http.Request) error {
 	trainings := presenter.Trainings(q, found...)
 	trials := s.trials(r.Context(), presenter, trainings, ranking)
 	table := analysis.NewTable(trials)
-	out.Keys, out.Same = table.Keys(), table.Same()
+	out.Keys = table.Keys()
+	out.Same = table.Same()
 	if out.Ranking != nil && handler.Flag(r, "analysis") {
 		notes := analysis.TrainingNotes(presenter.View, trainings)
 		if analysis.HasNumbered(trainings) {
@@ -93,7 +94,8 @@ func (s *Handlers) Table(w http.ResponseWriter, r *http.Request) error {
 	rows := s.rowsOf(r.Context(), presenter.View, shownTrainings, ranking)
 	rowOf := func(e *fsm.Experiment, i int) api.ResultRow {
 		row := resultOf(presenter, e, ranking, rows[e])
-		row.Settings, row.Setup = table.Settings(i), trials[i].Setup
+		row.Settings = table.Settings(i)
+		row.Setup = trials[i].Setup
 		if t := trainings[i].Training; t != nil && !e.Results.HasSeveral() {
 			row.Unfinished = t.State.Unfinished()
 		}
@@ -119,9 +121,11 @@ func (s *Handlers) Table(w http.ResponseWriter, r *http.Request) error {
 
 func (s *Handlers) trials(ctx context.Context, presenter *present.Presenter, trainings []*fsm.Experiment, by *api.Ranking) []analysis.Trial {
 	trials := make([]analysis.Trial, len(trainings))
-	settings, setups := presenter.Parameters(trainings), s.Setups(ctx, presenter, trainings)
+	settings := presenter.Parameters(trainings)
+	setups := s.Setups(ctx, presenter, trainings)
 	for i, e := range trainings {
-		reached, t := analysis.ResultOf(e, by), &trials[i]
+		reached := analysis.ResultOf(e, by)
+		t := &trials[i]
 		*t = analysis.Trial{
 			ID: e.ID, Settings: settings[i], Setup: setups[i], Value: reached.Value,
 			Outcome: analysis.OutcomeOf(e, reached), Interrupted: presenter.Interrupted(e),
@@ -188,7 +192,8 @@ func rankingOfAll(v fsm.View, found []*fsm.Experiment, q present.Query) *api.Ran
 func bestFirst(runs []*fsm.Experiment, r *api.Ranking) []int {
 	order, values := make([]int, len(runs)), make([]float64, len(runs))
 	for i, e := range runs {
-		order[i], values[i] = i, analysis.Value(e, r)
+		order[i] = i
+		values[i] = analysis.Value(e, r)
 	}
 	slices.SortFunc(order, func(a, b int) int {
 		switch x, y := values[a], values[b]; {
@@ -205,7 +210,8 @@ func bestFirst(runs []*fsm.Experiment, r *api.Ranking) []int {
 }
 
 func resultOf(presenter *present.Presenter, e *fsm.Experiment, by *api.Ranking, read *curves.ResultRow) api.ResultRow {
-	x, reached := presenter.Experiment(e), analysis.ResultOf(e, by)
+	x := presenter.Experiment(e)
+	reached := analysis.ResultOf(e, by)
 	row := api.ResultRow{
 		ID: x.ID, Name: x.Name, Label: x.Label, Project: x.Project, User: x.User, Status: x.Status, Outcome: string(analysis.OutcomeOf(e, reached)), Sweep: x.Sweep, Attempt: x.Attempt, Node: x.Node, Tags: x.Tags,
 		Metrics: x.OwnMetrics(), Value: api.Number(reached.Value), CreatedAt: x.CreatedAt, StartedAt: x.StartedAt, EndedAt: x.EndedAt,

@@ -12,7 +12,8 @@ import (
 // failureOf returns the error with which most of a sweep's failed experiments have ended, or nil
 // unless at least two share one.
 func failureOf(presenter *present.Presenter, members []*fsm.Experiment) *api.SweepFailure {
-	groups, keys := map[string][]*fsm.Attempt{}, map[message.Message]string{}
+	groups := map[string][]*fsm.Attempt{}
+	keys := map[message.Message]string{}
 	var most []*fsm.Attempt
 	var halted *fsm.Experiment
 	for _, e := range members {

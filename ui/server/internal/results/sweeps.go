@@ -13,12 +13,14 @@ import (
 )
 
 func (s *Handlers) ListSweeps(w http.ResponseWriter, r *http.Request) error {
-	q, presenter := r.URL.Query(), present.New(s.View(r))
+	q := r.URL.Query()
+	presenter := present.New(s.View(r))
 	project, user := q.Get("project"), q.Get("user")
 	if user == "me" {
 		user = handler.CallerOf(r).User
 	}
-	out, rankings := api.SweepsAnswer{Sweeps: []api.Sweep{}}, analysis.ProjectRankings(presenter.View)
+	out := api.SweepsAnswer{Sweeps: []api.Sweep{}}
+	rankings := analysis.ProjectRankings(presenter.View)
 	for e := range presenter.View.Newest() {
 		isFilteredOut := (project != "" && e.Project != project) || (user != "" && e.User != user)
 		if e.ID != e.Batch || e.Hidden || isFilteredOut {
@@ -63,7 +65,8 @@ func SweepOf(presenter *present.Presenter, b *fsm.Batch, ofProject *api.Ranking)
 		Ranking: analysis.SweepRanking(presenter.View, b, members, ofProject), CreatedAt: first.CreatedAt, Search: b.Spec.Search != nil,
 	}
 	x.Label = presenter.Script(first)
-	ended, end := true, first.CreatedAt
+	ended := true
+	end := first.CreatedAt
 	for _, e := range members {
 		x.Counts[e.Status]++
 		if e.IsPaused() {

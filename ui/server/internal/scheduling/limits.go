@@ -21,7 +21,9 @@ func (s *Handlers) Limits(w http.ResponseWriter, r *http.Request) error {
 // of one subject.
 func (s *Handlers) limitTable(r *http.Request, only *fsm.Subject) []api.Limit {
 	v := s.View(r)
-	used, waiting, roles := v.GPUsInUse(), v.WaitingNow(), s.roles(v)
+	used := v.GPUsInUse()
+	waiting := v.WaitingNow()
+	roles := s.roles(v)
 	subjects := map[fsm.Subject]bool{{}: true}
 	for l := range v.Limits() {
 		subjects[l.Subject] = true
@@ -36,7 +38,8 @@ func (s *Handlers) limitTable(r *http.Request, only *fsm.Subject) []api.Limit {
 			}
 		}
 	}
-	rows, disks := []api.Limit{}, v.Disks()
+	rows := []api.Limit{}
+	disks := v.Disks()
 	for subject := range disks { // files outlast their owner's runs and tokens
 		if subject.User != "" {
 			subjects[subject] = true
@@ -54,7 +57,8 @@ func (s *Handlers) limitTable(r *http.Request, only *fsm.Subject) []api.Limit {
 		row.High = row.High || row.Urgent
 		if !row.Everyone {
 			row.GPUs.Used, row.Waiting.Used = new(used[subject]), new(waiting[subject])
-			row.Disk.Used, row.DiskParts = new(int64(disks[subject].Total())), api.DiskParts(disks[subject])
+			row.Disk.Used = new(int64(disks[subject].Total()))
+			row.DiskParts = api.DiskParts(disks[subject])
 		}
 		rows = append(rows, row)
 	}
@@ -91,7 +95,8 @@ func limitRow(v fsm.View, subject fsm.Subject) api.Limit {
 
 // roles returns the highest role of every user who has a token, a session or an invitation.
 func (s *Handlers) roles(v fsm.View) map[string]fsm.Role {
-	roles, now := map[string]fsm.Role{}, s.Cluster.Now()
+	roles := map[string]fsm.Role{}
+	now := s.Cluster.Now()
 	for a := range v.AllAccess() {
 		if a.Kind != fsm.AccessJoin && !a.Expired(now) && (roles[a.User] == "" || a.Role.Allows(roles[a.User])) {
 			roles[a.User] = a.Role

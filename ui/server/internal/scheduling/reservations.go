@@ -21,7 +21,8 @@ func (s *Handlers) ListReservations(w http.ResponseWriter, r *http.Request) erro
 }
 
 func (s *Handlers) reservations(r *http.Request) []api.Reservation {
-	v, list := s.Cluster.State().View(), []api.Reservation{}
+	v := s.Cluster.State().View()
+	list := []api.Reservation{}
 	now := s.NowOf(v)
 	for _, open := range present.OpenReservations(v, now) {
 		list = append(list, present.Reservation(v, open, now, s.Live.Outlook(r.Context()).Ends))

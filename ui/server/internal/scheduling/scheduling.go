@@ -52,7 +52,9 @@ func (s *Handlers) PatchSettings(w http.ResponseWriter, r *http.Request, q api.S
 
 func (s *Handlers) Shares(w http.ResponseWriter, r *http.Request) error {
 	v := s.View(r)
-	used, people, projects := v.Shares(s.NowOf(v)), map[string]int{}, map[string]int{}
+	used := v.Shares(s.NowOf(v))
+	people := map[string]int{}
+	projects := map[string]int{}
 	for _, q := range v.Queue() {
 		people[q.User]++
 		projects[q.Project]++

@@ -32,7 +32,9 @@ type Handlers struct {
 }
 
 func (s *Handlers) List(w http.ResponseWriter, r *http.Request) error {
-	out, view, caller := api.SecretsAnswer{Secrets: []api.Secret{}}, s.View(r), handler.CallerOf(r)
+	out := api.SecretsAnswer{Secrets: []api.Secret{}}
+	view := s.View(r)
+	caller := handler.CallerOf(r)
 	holders := s.holders(r.Context(), view)
 	for x := range view.Secrets() {
 		if (x.Project != "" && !view.HidesProject(x.Project)) || x.User == caller.User {

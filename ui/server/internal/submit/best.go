@@ -29,7 +29,8 @@ func sound(e *fsm.Experiment, r *api.Ranking) bool {
 
 // bestRun returns the best sound run of the sweep that e belongs to, with the reasons for the choice.
 func (c *chooser) bestRun(e *fsm.Experiment) (*fsm.Experiment, []message.Message, error) {
-	members, r := analysis.Members(c.View, c.View.Batch(e.Batch)), c.ranking(e)
+	members := analysis.Members(c.View, c.View.Batch(e.Batch))
+	r := c.ranking(e)
 	if open := slices.DeleteFunc(slices.Clone(members), func(m *fsm.Experiment) bool { return m.Status.Ended() }); len(open) > 0 {
 		return nil, nil, api.NewError(http.StatusConflict, message.New("pick.sweep_unfinished", "sweep", e.Batch, "count", len(open)),
 			message.New("pick.hint_wait_sweep", "sweep", e.Batch))

@@ -105,7 +105,8 @@ func withExamples(v fsm.View, s *fsm.Spec) (*fsm.Spec, int) {
 		return s, min(s.Count(), previewed)
 	}
 	b := v.NextBatch("", s, s.Count())
-	sampler, count := search.NewSampler(v, b), min(search.RandomTrials(s.Search), previewed)
+	sampler := search.NewSampler(v, b)
+	count := min(search.RandomTrials(s.Search), previewed)
 	for i := range count {
 		b.Spec.Search = b.Spec.Search.With(i, sampler.Next(i))
 	}

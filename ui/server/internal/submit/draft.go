@@ -59,7 +59,9 @@ func (s *Handlers) Draft(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return handler.SpecProblem(http.StatusBadRequest, err)
 	}
-	old, shown, caller := presenter.View.Spec(e), presenter.Experiment(e), handler.CallerOf(r)
+	old := presenter.View.Spec(e)
+	shown := presenter.Experiment(e)
+	caller := handler.CallerOf(r)
 	if strings.Contains(d.Name, "{{") && ordinal != spec.WholeBatch {
 		d.Name = shown.Name // with its original values
 	}
@@ -135,6 +137,7 @@ func (s *Handlers) Clone(w http.ResponseWriter, r *http.Request, body api.CloneR
 		}
 		more = append(more, warnings...)
 	}
-	made.Spec.Rerun, made.Spec.Unused = e.ID, spec.UnusedInClone(&made.Spec, s.View(r).Spec(e), e.Ordinal)
+	made.Spec.Rerun = e.ID
+	made.Spec.Unused = spec.UnusedInClone(&made.Spec, s.View(r).Spec(e), e.Ordinal)
 	return s.submit(w, r, key, &fsm.Submit{Spec: made.Spec, Hold: q.Hold}, addedOf(made, scan, append(lacks, more...)), made.Lists)
 }

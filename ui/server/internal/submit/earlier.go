@@ -133,7 +133,8 @@ type chooser struct {
 }
 
 func (s *Handlers) chooser(r *http.Request) *chooser {
-	v, caller := s.View(r), handler.CallerOf(r)
+	v := s.View(r)
+	caller := handler.CallerOf(r)
 	return s.chooserFor(r.Context(), v, caller.User, s.Gate.ForUser(caller.User, handler.IsAdmin(v, caller)))
 }
 
@@ -156,7 +157,8 @@ func (c *chooser) choose(ctx context.Context, f fsm.EarlierFile) (_ fsm.EarlierF
 			return f, err
 		}
 	}
-	name, attempt := f.Path, 0
+	name := f.Path
+	attempt := 0
 	switch {
 	case !e.Status.Ended() && !c.Download:
 		err = api.NewError(http.StatusConflict, message.New("pick.run_unfinished", "experiment", e.ID, "source", spec.SourceOf(f)),
@@ -348,7 +350,8 @@ func (c *chooser) listingHas(ctx context.Context, a *fsm.Attempt, name string) (
 		if i >= 0 && page.Lost {
 			return true, false, api.NewError(http.StatusGone, runaccess.Lost(c.View, runs.Of(a), page.Missing[i].Path))
 		}
-		found, after = found || i >= 0 || slices.ContainsFunc(page.Files, below), page.Next
+		found = found || i >= 0 || slices.ContainsFunc(page.Files, below)
+		after = page.Next
 	}
 	return found, false, nil
 }

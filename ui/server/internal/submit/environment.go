@@ -64,7 +64,9 @@ func (s *Handlers) applyDefault(r *http.Request, made *fsm.Spec, snapshots []str
 // its snapshot to snapshots. It returns the new scan, if any, and adds its warnings to made. key is
 // the submission's idempotency key; a preview has none, and makes do with the latest snapshot.
 func (s *Handlers) resolveSource(r *http.Request, made *spec.Result, snapshots *[]string, key string) (*api.Scan, error) {
-	v, caller, source := s.View(r), handler.CallerOf(r), made.Spec.Environment
+	v := s.View(r)
+	caller := handler.CallerOf(r)
+	source := made.Spec.Environment
 	machine, name, ok := spec.EnvironmentSource(source)
 	if !ok || !caller.Role.Allows(fsm.Member) {
 		return nil, nil
@@ -135,7 +137,10 @@ func (s *Handlers) takeSnapshot(r *http.Request, n *fsm.Node, order datasets.Sca
 		return scan, s.NotNow(r, err, message.New("scan.machine_silent", "node", n.Name))
 	case scan.State == api.ScanRunning:
 		e := api.NewError(http.StatusServiceUnavailable, message.New("source.pending", "source", source, "files", scan.Files), message.New("source.hint_repeat", "key", order.Key))
-		e.Type, e.Key, e.Scan, e.RetryAfter = api.TypeSnapshotPending, order.Key, &scan, 1
+		e.Type = api.TypeSnapshotPending
+		e.Key = order.Key
+		e.Scan = &scan
+		e.RetryAfter = 1
 		return scan, e
 	case scan.State != api.ScanDone:
 		return scan, pick.Unusable(message.New("source.failed", "source", source, "reason", scan.Codes.Of("error", scan.Error)))

@@ -24,7 +24,8 @@ func (s *Handlers) Extend(w http.ResponseWriter, r *http.Request, q api.ExtendRe
 	if err != nil {
 		return err
 	}
-	v, caller := s.View(r), handler.CallerOf(r)
+	v := s.View(r)
+	caller := handler.CallerOf(r)
 	e, err := handler.ExperimentOf(v, r)
 	if err != nil {
 		return err

@@ -15,7 +15,8 @@ import (
 // fillIn replaces the placeholders in a copied config with the real values, if the caller may use
 // them.
 func (s *Handlers) fillIn(r *http.Request, q *spec.Request) error {
-	view, caller := s.View(r), handler.CallerOf(r)
+	view := s.View(r)
+	caller := handler.CallerOf(r)
 	err := spec.FillIn(q, func(submission uint64) (*fsm.Spec, bool) {
 		b := view.Batch(submission)
 		if b == nil {

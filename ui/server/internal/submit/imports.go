@@ -34,7 +34,8 @@ func (s *Importer) Import(w http.ResponseWriter, r *http.Request, q api.ImportRe
 	if err := handler.CheckText("project", q.Project, api.MaxName); err != nil {
 		return err
 	}
-	control, out := http.NewResponseController(w), json.NewEncoder(w)
+	control := http.NewResponseController(w)
+	out := json.NewEncoder(w)
 	begun := false
 	begin := func() {
 		// Connections without deadlines have no slow readers.

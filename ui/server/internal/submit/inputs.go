@@ -118,7 +118,8 @@ func addMentioned(v fsm.View, user string, s, old *fsm.Spec) {
 		return 1
 	}
 	slices.SortStableFunc(usable, func(a, b *fsm.Dataset) int { return cmp.Or(rank(a)-rank(b), len(a.Path)-len(b.Path)) })
-	mentions, known := spec.PathsOf(s), map[string]bool{}
+	mentions := spec.PathsOf(s)
+	known := map[string]bool{}
 	if old != nil {
 		for _, m := range spec.PathsOf(old) {
 			known[m.Path] = true
@@ -148,7 +149,8 @@ func addMentioned(v fsm.View, user string, s, old *fsm.Spec) {
 			in := d.Input(d.Path)
 			in.Guessed = true
 			if i := slices.IndexFunc(s.Inputs, func(o fsm.Input) bool { return o.Dataset == in.Dataset }); i >= 0 {
-				in.Tree, in.Version = s.Inputs[i].Tree, s.Inputs[i].Version // a run sees one version
+				in.Tree = s.Inputs[i].Tree
+				in.Version = s.Inputs[i].Version // a run sees one version
 			}
 			s.Inputs = append(s.Inputs, in)
 		}
@@ -208,7 +210,8 @@ func placeLocalData(v fsm.View, user string, s *fsm.Spec) (warnings []api.Proble
 	if len(s.LocalData) == 0 {
 		return nil
 	}
-	taken, places := map[string]bool{}, map[string]string{}
+	taken := map[string]bool{}
+	places := map[string]string{}
 	for d := range v.Datasets() {
 		taken[d.Name] = taken[d.Name] || d.Owner == user
 	}

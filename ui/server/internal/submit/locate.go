@@ -32,7 +32,8 @@ func (s *Handlers) locate(r *http.Request) (api.Located, error) {
 		return api.Located{}, api.NewError(http.StatusBadRequest, message.Of(err), message.New("pick.hint_source"))
 	}
 	c := s.chooser(r)
-	c.forJob, c.Download = c.Files, true
+	c.forJob = c.Files
+	c.Download = true
 	if _, err := handler.Readable(c.View, f.Experiment); err != nil {
 		return api.Located{}, err
 	}

@@ -18,7 +18,8 @@ import (
 // prepareResume completes the options of a submission that concern its later attempts, and returns
 // warnings about them.
 func (s *Handlers) prepareResume(r *http.Request, made *fsm.Spec) (warnings []api.Problem, err error) {
-	v, user := s.View(r), handler.CallerOf(r).User
+	v := s.View(r)
+	user := handler.CallerOf(r).User
 	made.Fingerprint = ""
 	if v.Version() < fsm.Version18 {
 		if made.NeedsKit() && made.Environment != "" {
@@ -60,7 +61,8 @@ func warnPauses(v fsm.View, user string, s *fsm.Spec) []api.Problem {
 		return nil
 	}
 	b := v.NextBatch(user, s, 1)
-	r, record := v.ResumableIn(&fsm.Experiment{ID: b.ID, Batch: b.ID, User: user}, b), v.ResumeRecord(user, b.ResumeKey)
+	r := v.ResumableIn(&fsm.Experiment{ID: b.ID, Batch: b.ID, User: user}, b)
+	record := v.ResumeRecord(user, b.ResumeKey)
 	switch {
 	case r == fsm.ResumableStartedOver && record != nil:
 		return []api.Problem{api.NewProblem("resumable", message.New("api.not_resumable", "reason", r.Message()), message.New("api.clear_resume_record", "experiment", record.Experiment))}

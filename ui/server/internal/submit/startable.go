@@ -48,12 +48,14 @@ func prerequisite(s *fsm.Spec) (q EnvironmentQuery, absent message.Message) {
 // warnUnstartable returns a warning if all machines in service that may run a spec report that they
 // lack its environment or program. It is no error, since the user may be about to install it.
 func (s *Handlers) warnUnstartable(r *http.Request, made *fsm.Spec) []api.Problem {
-	v, caller := s.View(r), handler.CallerOf(r)
+	v := s.View(r)
+	caller := handler.CallerOf(r)
 	q, absent := prerequisite(made)
 	if absent.IsZero() || s.Environments == nil || v.Version() < fsm.Version18 || !caller.Role.Allows(fsm.Member) {
 		return nil
 	}
-	q.User, q.Admin = caller.User, caller.Role.Allows(fsm.Admin)
+	q.User = caller.User
+	q.Admin = caller.Role.Allows(fsm.Admin)
 	eligible := func(n *fsm.Node) bool {
 		return !n.NoExec && !n.Draining && len(n.GPUs) >= made.Device.Count && slices.Contains([]string{"", n.ID, n.Name}, made.Device.Node)
 	}

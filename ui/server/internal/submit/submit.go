@@ -101,7 +101,8 @@ func (s *Handlers) submit(w http.ResponseWriter, r *http.Request, key string, c 
 	if err := confirm(r, &c.Spec, out.Warnings); err != nil {
 		return err
 	}
-	out.ChosenFiles, out.Inputs = present.ChosenFiles(&c.Spec), present.Inputs(&c.Spec)
+	out.ChosenFiles = present.ChosenFiles(&c.Spec)
+	out.Inputs = present.Inputs(&c.Spec)
 	dropReasons(view, &c.Spec)
 	user := handler.CallerOf(r).User
 	// A repeated request gets its original result.
@@ -248,7 +249,8 @@ func (s *Handlers) preview(w http.ResponseWriter, r *http.Request, q api.AddRequ
 		out.Experiments = append(out.Experiments, item)
 	}
 	if len(blocked) > 0 {
-		out.Fits, out.Mistake = &api.Fits{On: []api.FitOn{}}, cmp.Or(out.Mistake, &blocked[0])
+		out.Fits = &api.Fits{On: []api.FitOn{}}
+		out.Mistake = cmp.Or(out.Mistake, &blocked[0])
 		out.Fits.Waiting = out.Fits.Codes.Say("waiting", blocked[0].Codes["message"])
 	} else if fits, err := s.Machines.Fits(r.Context(), handler.CallerOf(r).User, &made.Spec, made.Count); err != nil {
 		s.Log.DebugContext(r.Context(), "cannot check capacity for a preview", "error", err)
@@ -340,7 +342,8 @@ func parseAdd(v fsm.View, q api.AddRequest, kit *kitinfo.Inventory) (*spec.Resul
 	}
 	made.FitVersion(v.Version())
 	if len(made.Spec.Exported) > 0 && v.Version() < fsm.Version18 {
-		made.Spec.Exported, made.Warnings = nil, append(made.Warnings, spec.Problem{Message: message.New("source.exported_needs_version")})
+		made.Spec.Exported = nil
+		made.Warnings = append(made.Warnings, spec.Problem{Message: message.New("source.exported_needs_version")})
 	}
 	if len(made.Unknown) > 0 && !q.Hold && (q.Code != "" || sameKitEverywhere(v, len(made.Filled) > 0)) {
 		return nil, handler.SpecProblem(http.StatusUnprocessableEntity, &spec.Error{Problems: made.Unknown})
@@ -382,7 +385,8 @@ func (s *Handlers) rerun(w http.ResponseWriter, r *http.Request, dryRun bool) er
 		if old, err = spec.WithCommand(old, ordinal, again.Command); err != nil {
 			return handler.SpecProblem(http.StatusBadRequest, err)
 		}
-		ordinal, again.Command = 0, nil
+		ordinal = 0
+		again.Command = nil
 	} else {
 		old = spec.WithOptions(old, again.Set, spec.DecodeReceived(e.Received))
 	}
@@ -449,7 +453,8 @@ func (s *Handlers) original(r *http.Request, q *spec.Request) (*fsm.Experiment, 
 // inherit checks and resolves the secrets, files, code and inputs that made takes from e, and
 // returns all warnings.
 func (s *Handlers) inherit(r *http.Request, e *fsm.Experiment, made *spec.Result, q spec.Request) ([]api.Problem, error) {
-	v, user := s.View(r), handler.CallerOf(r).User
+	v := s.View(r)
+	user := handler.CallerOf(r).User
 	old := v.Spec(e).WithoutKitCopy()
 	if err := givesOwnSecrets(r, e, old, &made.Spec); err != nil {
 		return nil, err
@@ -464,7 +469,8 @@ func (s *Handlers) inherit(r *http.Request, e *fsm.Experiment, made *spec.Result
 		if err != nil {
 			return nil, err
 		}
-		made.Spec.Code, warnings = digest, append(warnings, lacks...)
+		made.Spec.Code = digest
+		warnings = append(warnings, lacks...)
 	}
 	more, err := repeatInputs(v, user, &made.Spec, old, q, e.User == user)
 	return append(warnings, more...), err

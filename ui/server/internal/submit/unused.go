@@ -24,7 +24,8 @@ func (s *Handlers) warnUnused(r *http.Request, made *fsm.Spec, warnings []api.Pr
 		made.Unused = nil
 	}
 	if s.View(r).Version() < fsm.Version18 {
-		made.Unused, made.ReadsConfig = nil, false
+		made.Unused = nil
+		made.ReadsConfig = false
 	}
 	return warnings
 }

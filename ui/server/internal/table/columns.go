@@ -88,11 +88,13 @@ func parseName(name string) (at, metric, goal string) {
 	metric = name
 	for _, end := range []fsm.Goal{fsm.Min, fsm.Max} {
 		if rest, has := strings.CutSuffix(name, ":"+string(end)); has {
-			metric, goal = rest, string(end)
+			metric = rest
+			goal = string(end)
 		}
 	}
 	if prefix, rest, _ := strings.Cut(metric, "."); rest != "" && slices.Contains([]string{api.AtLast, string(fsm.Min), string(fsm.Max)}, prefix) {
-		at, metric = prefix, rest
+		at = prefix
+		metric = rest
 	}
 	return at, metric, goal
 }
@@ -127,7 +129,8 @@ func Complete(ctx context.Context, source Source, p *present.Presenter, runs []*
 			results.Metrics = append(results.Metrics, m)
 		}
 		if len(results.Metrics) > len(stored) {
-			e.Results, runs[indexes[i]] = results, &e
+			e.Results = results
+			runs[indexes[i]] = &e
 		}
 	}
 	return runs

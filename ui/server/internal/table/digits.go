@@ -41,7 +41,8 @@ func (b *builder) display(c api.TableColumn, cells []api.TableCell) api.TableCol
 	scale := 1.0
 	c.Title = c.Name
 	if b.Percent && c.Goal == string(fsm.Max) && len(means) > 0 && means[0] >= 0 && means[len(means)-1] <= 1 {
-		scale, c.Title = 100, c.Title+" (%)"
+		scale = 100
+		c.Title = c.Title + " (%)"
 	}
 	switch fsm.Goal(c.Goal) {
 	case fsm.Max:
@@ -52,7 +53,8 @@ func (b *builder) display(c api.TableColumn, cells []api.TableCell) api.TableCol
 	}
 	n := notationFor(means, deviation, scale)
 	if b.Digits != nil {
-		n.format, n.digits = 'f', *b.Digits
+		n.format = 'f'
+		n.digits = *b.Digits
 	}
 	hasBest := c.Goal != "" && len(means) > 1 && !b.hasNumberedRows()
 	for i := range cells {
@@ -74,10 +76,12 @@ func (b *builder) display(c api.TableColumn, cells []api.TableCell) api.TableCol
 // notationFor returns a notation that gives every mean three significant digits. It adds up to two
 // digits if the first two means would look equal, or all deviations would look like zero.
 func notationFor(means []float64, deviation, scale float64) notation {
-	smallest, largest := math.Inf(1), 0.0
+	smallest := math.Inf(1)
+	largest := 0.0
 	for _, v := range means {
 		if size := math.Abs(v * scale); size > 0 {
-			smallest, largest = min(smallest, size), max(largest, size)
+			smallest = min(smallest, size)
+			largest = max(largest, size)
 		}
 	}
 	n := notation{scale: scale, format: 'f', digits: 2}

@@ -41,7 +41,8 @@ func fieldOf(p *present.Presenter, e *fsm.Experiment, name string) fsm.Param {
 
 // settings returns the settings of the runs, and sets the table's Keys and By.
 func (b *builder) settings(ctx context.Context, source Source, p *present.Presenter) (*analysis.Table, error) {
-	trials, lists := make([]analysis.Trial, len(b.runs)), source.Settings(p, b.runs)
+	trials := make([]analysis.Trial, len(b.runs))
+	lists := source.Settings(p, b.runs)
 	for i, setup := range source.Setups(ctx, p, b.runs) {
 		trials[i] = analysis.Trial{ID: b.runs[i].ID, Settings: lists[i], Setup: setup, Interrupted: p.Interrupted(b.runs[i])}
 		if len(b.runs[i].Results.Names()) == 0 { // it may not have received its parameters yet
@@ -83,7 +84,8 @@ func (b *builder) settings(ctx context.Context, source Source, p *present.Presen
 		}
 		for i, e := range b.runs {
 			others := slices.DeleteFunc(slices.Clone(trials[i].Settings), func(s fsm.Param) bool { return s.Key == key })
-			trials[i].Settings, added = append(others, fieldOf(p, e, key)), true
+			trials[i].Settings = append(others, fieldOf(p, e, key))
+			added = true
 		}
 	}
 	if added {
@@ -140,7 +142,8 @@ func labels(settings *analysis.Table, run int, keys []string) (api.Params, []str
 	for _, s := range slices.Concat(settings.Settings(run), settings.Same()) {
 		all[s.Key] = s.Value
 	}
-	params, texts := api.Params{}, make([]string, len(keys))
+	params := api.Params{}
+	texts := make([]string, len(keys))
 	for i, key := range keys {
 		value, has := all[key]
 		if !has {

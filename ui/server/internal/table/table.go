@@ -136,12 +136,14 @@ func NoMetrics(notes []message.Message) message.Message {
 }
 
 func (b *builder) rank(usual *api.Ranking) error {
-	metric, goal := b.Rank, strings.ToLower(b.Goal)
+	metric := b.Rank
+	goal := strings.ToLower(b.Goal)
 	if goal != "" && goal != string(fsm.Min) && goal != string(fsm.Max) {
 		if metric != "" || len(Matching(b.runs, b.Goal)) == 0 {
 			return invalidChoice("goal", string(fsm.Min), string(fsm.Max))
 		}
-		metric, goal = b.Goal, "" // users also call the metric itself the goal
+		metric = b.Goal
+		goal = "" // users also call the metric itself the goal
 	}
 	switch {
 	case metric == "" && goal == "":
@@ -194,7 +196,8 @@ func exceptions() []exception {
 
 func (b *builder) classify(p *present.Presenter) {
 	for _, e := range b.runs {
-		result, outcome := analysis.ResultOf(e, b.out.Ranking), completed
+		result := analysis.ResultOf(e, b.out.Ranking)
+		outcome := completed
 		switch {
 		case !e.Status.Ended():
 			outcome = unfinished
@@ -242,7 +245,8 @@ func (b *builder) averages(outcome string) bool {
 // addRows adds a row without cells for each group. It returns the indexes of the runs that each row
 // averages.
 func (b *builder) addRows(settings *analysis.Table) [][]int {
-	groups, kinds := settings.GroupBy(b.out.By), exceptions()
+	groups := settings.GroupBy(b.out.By)
+	kinds := exceptions()
 	all := map[string][]*fsm.Experiment{}
 	for g, members := range groups {
 		row := api.TableRow{Runs: []uint64{}, Excluded: map[string][]uint64{}}
@@ -250,7 +254,8 @@ func (b *builder) addRows(settings *analysis.Table) [][]int {
 		counts := map[string]int{}
 		groups[g] = nil
 		for _, i := range members {
-			id, outcome := b.runs[i].ID, b.outcomes[i]
+			id := b.runs[i].ID
+			outcome := b.outcomes[i]
 			counts[outcome]++
 			all[outcome] = append(all[outcome], b.runs[i])
 			if b.averages(outcome) {
@@ -302,7 +307,8 @@ func (b *builder) addCells(ctx context.Context, source Source, p *present.Presen
 		for g, members := range groups {
 			known := slices.DeleteFunc(all[:len(members)], math.IsNaN)
 			spread := analysis.SpreadOf(known)
-			cells[g], all = api.TableCell{Mean: spread.Mean, Deviation: spread.Deviation, N: len(known)}, all[len(members):]
+			cells[g] = api.TableCell{Mean: spread.Mean, Deviation: spread.Deviation, N: len(known)}
+			all = all[len(members):]
 		}
 		b.out.Columns = append(b.out.Columns, b.display(c.TableColumn, cells))
 		for g, cell := range cells {
@@ -466,7 +472,8 @@ func splitLists(items []string, known func(string) bool) []string {
 		for _, name := range parts {
 			name = strings.TrimSpace(name)
 			if !seen[name] {
-				names, seen[name] = append(names, name), true
+				names = append(names, name)
+				seen[name] = true
 			}
 		}
 	}

@@ -42,7 +42,8 @@ func summarize(name string, values []float64) fsm.Metric {
 // add adds a completed run. settings alternates keys and values.
 func (s *study) add(values logged, settings ...any) *fsm.Experiment {
 	if s.runs == nil {
-		s.settings, s.values = map[uint64][]fsm.Param{}, map[uint64]logged{}
+		s.settings = map[uint64][]fsm.Param{}
+		s.values = map[uint64]logged{}
 	}
 	e := &fsm.Experiment{ID: uint64(len(s.runs) + 1), Batch: 1, Project: "p", Status: fsm.Completed, Results: &fsm.Results{}}
 	for name, list := range values {
@@ -53,7 +54,8 @@ func (s *study) add(values logged, settings ...any) *fsm.Experiment {
 	for pair := range slices.Chunk(settings, 2) {
 		s.settings[e.ID] = append(s.settings[e.ID], fsm.Param{Key: fmt.Sprint(pair[0]), Value: []byte(strconv.Quote(fmt.Sprint(pair[1])))})
 	}
-	s.runs, s.values[e.ID] = append(s.runs, e), values
+	s.runs = append(s.runs, e)
+	s.values[e.ID] = values
 	return e
 }
 
@@ -82,7 +84,8 @@ func (s *study) Rows(_ context.Context, _ fsm.View, runs []*fsm.Experiment, r *a
 		rows[e] = &curves.ResultRow{Values: map[string]float64{}}
 		for name, list := range s.values[e.ID] {
 			if len(list) == 1 && name == "test_acc" {
-				rows[e].Values[name], rows[e].Final = list[0], []string{name}
+				rows[e].Values[name] = list[0]
+				rows[e].Final = []string{name}
 			} else if !math.IsNaN(list[step]) {
 				rows[e].Values[name] = list[step]
 			}
@@ -145,7 +148,8 @@ Mean ± sample standard deviation of n experiments, over seed. Values at the ste
 }
 
 func TestOptions(t *testing.T) {
-	s, test := overfitting(), []string{"test_f1"}
+	s := overfitting()
+	test := []string{"test_f1"}
 	s.check(t, api.TableOptions{Metrics: test, At: "last"}, "| wide | 3 | **0.950 ± 0.000** |", "Last value")
 	s.check(t, api.TableOptions{Metrics: []string{"val_loss, speed"}, At: "each"}, "| min.val_loss ↓ | last.speed |", "| deep | 3 | **1.00 ± 0.00** | 1.00 ± 0.00 |", "different steps")
 	s.check(t, api.TableOptions{Metrics: []string{"max.test_f1", "speed:max"}}, "| wide | 3 | **0.950 ± 0.000** | **8.00 ± 0.00** |")
@@ -329,7 +333,8 @@ func TestLaTeXCompiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	cmd := exec.CommandContext(t.Context(), pdflatex, "-halt-on-error", "-no-shell-escape", "-interaction=nonstopmode", "paper.tex")
-	cmd.Dir, cmd.Env = dir, append(os.Environ(), "TEXMFVAR="+dir)
+	cmd.Dir = dir
+	cmd.Env = append(os.Environ(), "TEXMFVAR="+dir)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}

@@ -118,7 +118,8 @@ func (x *Values) Of(c Column) (values []float64, notes []message.Message) {
 }
 
 func (x *Values) value(run int, c Column) (float64, gap) {
-	e, result := x.runs[run], x.results[run]
+	e := x.runs[run]
+	result := x.results[run]
 	if e.Results == nil {
 		return 0, unranked
 	}

@@ -120,7 +120,8 @@ func (p *Provider) authorize(w http.ResponseWriter, r *http.Request) {
 func (p *Provider) token(w http.ResponseWriter, r *http.Request) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	request, proof := p.requests[r.FormValue("code")], sha256.Sum256([]byte(r.FormValue("code_verifier")))
+	request := p.requests[r.FormValue("code")]
+	proof := sha256.Sum256([]byte(r.FormValue("code_verifier")))
 	if _, secret, _ := r.BasicAuth(); request == nil || secret != Secret || encode(proof[:]) != request.Get("code_challenge") {
 		p.respond(w, http.StatusBadRequest, Claims{"error": "invalid_grant"})
 		return

@@ -26,7 +26,8 @@ func Event(wall float64, step int64, scalars ...Scalar) []byte {
 	b = protowire.AppendVarint(protowire.AppendTag(b, 2, protowire.VarintType), uint64(step))
 	var summary []byte
 	for _, s := range scalars {
-		value, bits := nested(nil, 1, []byte(s.Tag)), math.Float32bits(float32(s.Value))
+		value := nested(nil, 1, []byte(s.Tag))
+		bits := math.Float32bits(float32(s.Value))
 		if s.Tensor {
 			float32Type := protowire.AppendVarint(protowire.AppendTag(nil, 1, protowire.VarintType), 1)
 			value = nested(value, 8, nested(float32Type, 4, binary.LittleEndian.AppendUint32(nil, bits)))

@@ -98,7 +98,8 @@ func (r *Reader) readRows(db *sqlite3.Conn, complete bool) error {
 		}
 		// A gap that is seen twice is real: rows were deleted.
 		if row != r.cursor.row+1 && !complete && row != r.cursor.gap && !r.earlier(of, timestamp) {
-			r.cursor.gap, r.Busy = row, true
+			r.cursor.gap = row
+			r.Busy = true
 			return nil
 		}
 		if err := r.add(of, rows.ColumnText(2), rows.ColumnInt64(3), timestamp, decode(rows.ColumnFloat(5), rows.ColumnBool(6))); err != nil {
@@ -125,7 +126,9 @@ func describeRow(about *sqlite3.Stmt, x *run) error {
 		return err
 	}
 	if about.Step() {
-		x.name, x.started, x.nested = about.ColumnText(0), about.ColumnInt64(1), about.ColumnBool(2)
+		x.name = about.ColumnText(0)
+		x.started = about.ColumnInt64(1)
+		x.nested = about.ColumnBool(2)
 	}
 	return errors.Join(about.Err(), about.Reset())
 }

@@ -115,7 +115,9 @@ func describeDir(ctx context.Context, open Opener, dir string, x *run) error {
 		Started int64  `yaml:"start_time"`
 	}
 	_ = yaml.Unmarshal(text, &meta) // the values can be read without it
-	x.name, x.started, x.nested = meta.Name, meta.Started, len(parent) > 0
+	x.name = meta.Name
+	x.started = meta.Started
+	x.nested = len(parent) > 0
 	return nil
 }
 

@@ -97,9 +97,11 @@ const (
 // being written for the next call. It can be called again after ctx has interrupted it.
 func (r *Reader) Read(ctx context.Context, open Opener, store *Store, complete bool, emit func(Value) error) error {
 	if r.runs == nil {
-		r.runs, r.series = map[string]*run{}, map[seriesID]*series{}
+		r.runs = map[string]*run{}
+		r.series = map[seriesID]*series{}
 	}
-	r.emit, r.Busy = emit, false
+	r.emit = emit
+	r.Busy = false
 	var err error
 	if store.isDatabase() {
 		err = r.readDatabase(ctx, open, store, complete)
@@ -151,10 +153,12 @@ func (r *Reader) add(of *run, key string, step, timestamp int64, value float64) 
 			return nil
 		}
 		s = &series{name: key}
-		r.series[seriesID{of, key}], r.added = s, true
+		r.series[seriesID{of, key}] = s
+		r.added = true
 	}
 	if step != 0 && !s.stepped {
-		s.stepped, r.stale = true, r.stale || s.count > 1
+		s.stepped = true
+		r.stale = r.stale || s.count > 1
 	}
 	counted := !s.stepped && s.count > 0
 	if counted {
@@ -168,7 +172,9 @@ func (r *Reader) add(of *run, key string, step, timestamp int64, value float64) 
 // its name, as does a nested run that alone logs it. In other runs, it gets the run's label as a
 // prefix.
 func (r *Reader) assignNames() {
-	owners, loggers, active := map[string]*run{}, map[string]int{}, map[*run]bool{}
+	owners := map[string]*run{}
+	loggers := map[string]int{}
+	active := map[*run]bool{}
 	for id := range r.series {
 		loggers[id.key]++
 		active[id.run] = true
@@ -200,7 +206,8 @@ type Run struct {
 // only summarizes them.
 func (r *Reader) Repeated() (list []Run) {
 	for _, nested := range []bool{true, false} {
-		first, repeats := map[string]*run{}, map[*run]bool{}
+		first := map[string]*run{}
+		repeats := map[*run]bool{}
 		for id := range r.series {
 			if other := first[id.key]; id.run.nested == nested && other != nil {
 				repeats[other], repeats[id.run] = true, true
@@ -224,7 +231,8 @@ var randomName = regexp.MustCompile(`^[a-z]+-[a-z]+-\d{1,3}$`)
 // labelRuns labels runs with their names. A name that is random or taken is replaced by the run's
 // position, so that labels are the same in every experiment of a sweep.
 func labelRuns(ordered []*run) map[*run]string {
-	labels, taken := map[*run]string{}, map[string]bool{}
+	labels := map[*run]string{}
+	taken := map[string]bool{}
 	for i, x := range ordered {
 		label := x.name
 		if randomName.MatchString(label) {
@@ -233,7 +241,8 @@ func labelRuns(ordered []*run) map[*run]string {
 		for n := i + 1; label == "" || taken[label]; n++ {
 			label = "run" + strconv.Itoa(n)
 		}
-		labels[x], taken[label] = label, true
+		labels[x] = label
+		taken[label] = true
 	}
 	return labels
 }

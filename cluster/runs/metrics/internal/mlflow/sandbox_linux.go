@@ -132,7 +132,8 @@ func (o *overlay) ReadAt(p []byte, at int64) (n int, err error) {
 		return 0, io.EOF
 	}
 	if int64(len(p)) > o.size-at {
-		p, err = p[:o.size-at], io.EOF
+		p = p[:o.size-at]
+		err = io.EOF
 	}
 	clear(p)
 	if part := p[:max(0, min(int64(len(p)), o.valid-at))]; len(part) > 0 {
@@ -169,7 +170,8 @@ func (o *overlay) WriteAt(p []byte, at int64) (n int, err error) {
 			o.changed[number] = block
 		}
 		copied := copy(o.changed[number][at%blockSize:], p[n:])
-		n, at = n+copied, at+int64(copied)
+		n = n + copied
+		at = at + int64(copied)
 		o.size = max(o.size, at)
 	}
 	return n, nil
@@ -177,7 +179,8 @@ func (o *overlay) WriteAt(p []byte, at int64) (n int, err error) {
 
 // Truncate implements vfs.File.
 func (o *overlay) Truncate(size int64) error {
-	o.size, o.valid = size, min(o.valid, size)
+	o.size = size
+	o.valid = min(o.valid, size)
 	return nil
 }
 

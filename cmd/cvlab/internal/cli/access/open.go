@@ -80,7 +80,8 @@ func signInLink(ctx context.Context, c *client.Client, page string) (text, link 
 			remote = "https://" + n.HTTP
 		}
 	}
-	server, login := strings.TrimSuffix(c.URL(), "/"), "/login?code="+code.Token
+	server := strings.TrimSuffix(c.URL(), "/")
+	login := "/login?code=" + code.Token
 	if page != "" {
 		login += "&next=" + page
 	}

@@ -11,7 +11,8 @@ import (
 
 func TestOtherAccounts(t *testing.T) {
 	var status api.ClusterStatus
-	status.Answered.ID, status.Accounts.Rule = "1", fsm.AccountOfPerson
+	status.Answered.ID = "1"
+	status.Accounts.Rule = fsm.AccountOfPerson
 	list := []api.Device{
 		{ID: "1", Name: "here", Account: "adm"},
 		{ID: "2", Name: "converted", Account: "root"},

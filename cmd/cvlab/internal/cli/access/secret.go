@@ -74,7 +74,8 @@ func secretListCommand(env *cli.Env) *cobra.Command {
 			func(ios *term.IO, found api.SecretsAnswer) error {
 				t := term.NewTable(ios.Stdout, "NAME", "SCOPE", "SET BY", "UPDATED", "")
 				for _, s := range found.Secrets {
-					whose, note := "your runs", ""
+					whose := "your runs"
+					note := ""
 					if s.Project != "" {
 						whose = "project " + s.Project
 					}

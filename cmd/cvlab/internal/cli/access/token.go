@@ -40,12 +40,15 @@ machine. To add a user, run "cvlab user invite NAME".`,
   cvlab token create --role viewer --ttl 24h   # can only read`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			r.Kind, r.Role, r.TTL = fsm.AccessUser, fsm.Role(role), api.Duration(ttl)
+			r.Kind = fsm.AccessUser
+			r.Role = fsm.Role(role)
+			r.TTL = api.Duration(ttl)
 			switch {
 			case join && r.User != "":
 				return exitcode.Usagef("--join and --user cannot be combined")
 			case join:
-				r.Kind, r.Role = fsm.AccessJoin, ""
+				r.Kind = fsm.AccessJoin
+				r.Role = ""
 			case r.Uses != 0 && r.User == "":
 				return cli.UsageError(cmd, "--uses requires --join")
 			case !r.Role.Valid():
@@ -133,7 +136,8 @@ func isForbidden(err error) bool {
 
 // nextJoin prints the command that adds a machine.
 func nextJoin(ctx context.Context, ios *term.IO, c *client.Client, r api.TokenRequest, t api.NewToken) {
-	peer, good := "HOST", "single use"
+	peer := "HOST"
+	good := "single use"
 	if s, err := c.Cluster(ctx); err == nil {
 		for _, n := range s.Nodes {
 			if n.ID == s.Answered.ID {
@@ -175,7 +179,8 @@ func tokenListCommand(env *cli.Env) *cobra.Command {
 				if x.Expired && x.Kind != fsm.AccessUser {
 					continue
 				}
-				expires, uses := "never", ""
+				expires := "never"
+				uses := ""
 				if x.Expires != nil {
 					expires = x.Expires.Local().Format(time.DateTime)
 				}

@@ -52,7 +52,8 @@ func printUsers(ios *term.IO, answer api.UsersAnswer) error {
 	t := term.NewTable(ios.Stdout, header...).Optional("IDENTITY", runs, "USER ID")
 	machine := ""
 	for _, u := range answer.Users {
-		role, identity := string(cmp.Or(u.Role, u.AssignedRole)), u.SignsInAs
+		role := string(cmp.Or(u.Role, u.AssignedRole))
+		identity := u.SignsInAs
 		if u.Removed {
 			role = "removed"
 		}

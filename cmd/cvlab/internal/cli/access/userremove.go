@@ -91,7 +91,8 @@ func confirmRemoval(ctx context.Context, ios *term.IO, c *client.Client, name, r
 // printRemoval lists the effects that removing a user will have.
 func printRemoval(ios *term.IO, name, recipient string, x api.UserRemoval) {
 	term.PrintText(ios.Stdout, "", "Removing "+name+" will:")
-	owned, action := cmp.Or(x.Owned, &api.Owned{}), "keep, until --give-to transfers them, their "
+	owned := cmp.Or(x.Owned, &api.Owned{})
+	action := "keep, until --give-to transfers them, their "
 	if recipient != "" {
 		action = "give " + recipient + " their "
 	}

@@ -50,9 +50,13 @@ func printLimits(ios *term.IO, limits []api.Limit) error {
 		return formatLimit(l, amount)
 	}
 	for _, l := range limits {
-		whose, urgent, high := cmp.Or(l.User, "everyone"), allowed(l.Urgent), allowed(l.High)
+		whose := cmp.Or(l.User, "everyone")
+		urgent := allowed(l.Urgent)
+		high := allowed(l.High)
 		if l.Project != "" {
-			whose, urgent, high = "project "+l.Project, "-", "-"
+			whose = "project " + l.Project
+			urgent = "-"
+			high = "-"
 		}
 		t.Row(whose, limited(l.GPUs, count), limited(l.Waiting, count), limited(l.Disk, bytes), urgent, high)
 	}
@@ -163,7 +167,8 @@ func readLimit(change *api.LimitPatch, name, value string) error {
 		*right = new(choice == api.Yes)
 		return nil
 	}
-	amount, err := int64(fsm.Unlimited), error(nil)
+	amount := int64(fsm.Unlimited)
+	err := error(nil)
 	switch {
 	case value == "unlimited":
 	case name == fsm.LimitDisk:

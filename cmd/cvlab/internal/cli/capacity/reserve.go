@@ -83,7 +83,8 @@ func printReservations(ios *term.IO, found api.ReservationsAnswer) error {
 	if len(found.Reservations) == 0 {
 		return ios.DoneLines(found, ios.Text("cli.no_reservations"))
 	}
-	t, now := term.NewTable(ios.Stdout, "ID", ios.Text("cli.column_machines"), "FOR", "FROM", "TO", "BY", "PREEMPTS", "MAY OVERLAP", "NOTE"), time.Now()
+	t := term.NewTable(ios.Stdout, "ID", ios.Text("cli.column_machines"), "FOR", "FROM", "TO", "BY", "PREEMPTS", "MAY OVERLAP", "NOTE")
+	now := time.Now()
 	t.Optional("BY", "NOTE", "MAY OVERLAP", "PREEMPTS")
 	for _, r := range found.Reservations {
 		t.Row(term.ID(r.ID), strings.Join(r.Nodes, ", "), cmp.Or(r.For, "maintenance"), api.ClockText(r.From, now), api.ClockText(r.To, now), r.By,

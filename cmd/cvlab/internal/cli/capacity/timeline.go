@@ -39,7 +39,8 @@ func printTimeline(ios *term.IO, x api.Timeline) error {
 	if len(x.GPUs) == 0 {
 		return ios.DoneLines(x, ios.Text("cli.no_gpus"))
 	}
-	t, now := term.NewTable(ios.Stdout, "GPU", "NOW", "NEXT", "LATER"), x.Now.Local()
+	t := term.NewTable(ios.Stdout, "GPU", "NOW", "NEXT", "LATER")
+	now := x.Now.Local()
 	t.Optional("LATER").Truncated("LATER")
 	for _, g := range x.GPUs {
 		var running []string
@@ -51,9 +52,11 @@ func printTimeline(ios *term.IO, x api.Timeline) error {
 		if g.State == "offline" && len(running) > 0 {
 			running = slices.Insert(running, 0, g.State)
 		}
-		next, later := "-", ""
+		next := "-"
+		later := ""
 		if all := upcoming(ios, g, x.Reservations, now); len(all) > 0 {
-			next, later = all[0], strings.Join(all[1:], "; ")
+			next = all[0]
+			later = strings.Join(all[1:], "; ")
 		}
 		t.Row(fmt.Sprintf("%s:%d", g.Name, g.Index), cmp.Or(strings.Join(running, "; "), g.State), next, later)
 	}

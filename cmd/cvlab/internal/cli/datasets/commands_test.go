@@ -84,7 +84,8 @@ func TestSyncWaitsForItsVersionAndMachines(t *testing.T) {
 
 func TestSyncReportsIncompleteCopies(t *testing.T) {
 	full, offline := holder("gpu2", api.HolderFailed), holder("gpu3", api.HolderCopying)
-	full.Reason, offline.Online = "the disk is full", false
+	full.Reason = "the disk is full"
+	offline.Online = false
 	got := run(t, "sync pets",
 		pets([]api.TreeHolder{original, holder("gpu2", api.HolderCopying), holder("gpu4", api.HolderCopying)}),
 		pets([]api.TreeHolder{original, full}))
@@ -96,7 +97,8 @@ func TestSyncReportsIncompleteCopies(t *testing.T) {
 
 func TestSyncWaitsForALocalCopyOfAnOriginal(t *testing.T) {
 	syncing, full := original, original
-	syncing.Syncing, full.Reason = true, "the disk is full"
+	syncing.Syncing = true
+	full.Reason = "the disk is full"
 	got := run(t, "sync pets", pets([]api.TreeHolder{syncing}), pets([]api.TreeHolder{full}))
 	expect(t, got, "error: ", "gpu1: the disk is full")
 
@@ -108,7 +110,9 @@ func TestSyncWaitsForALocalCopyOfAnOriginal(t *testing.T) {
 
 func TestListShowsWhichMachineHasWhat(t *testing.T) {
 	copying, pinned := holder("gpu2", api.HolderCopying), holder("gpu3", api.HolderComplete)
-	copying.Received, pinned.Pinned, pinned.Online = 425, true, false
+	copying.Received = 425
+	pinned.Pinned = true
+	pinned.Online = false
 	d := pets([]api.TreeHolder{original, copying, pinned, holder("gpu4", api.HolderComplete)})
 	d.Projects = []string{"vision\x1b[2J"}
 	got := run(t, "list --all", api.DatasetsAnswer{Datasets: []api.Dataset{d}, Machines: []api.MachineCache{{Node: "gpu4", Online: true, Used: 1024, Limit: 1 << 30}}})

@@ -200,7 +200,8 @@ func (c copies) tasks() []term.Task {
 // finishCopies waits for the copies that q requested, unless noWait is set, and reports the result.
 func finishCopies(ctx context.Context, ios *term.IO, c *client.Client, d api.Dataset, q api.DatasetCopies, noWait bool, want goal) error {
 	v, _ := version(d, q.Version)
-	machines, ref := selectMachines(v, q.Nodes), d.Ref
+	machines := selectMachines(v, q.Nodes)
+	ref := d.Ref
 	now := copiesOf(v, machines, want)
 	bars := term.NewProgress(ios.Stderr)
 	defer bars.Clear()

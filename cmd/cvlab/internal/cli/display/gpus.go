@@ -32,14 +32,19 @@ func GPUTable(ios *term.IO, devices []api.Device, experiments []api.Experiment, 
 	t.Optional("CAPABILITY", "TEMP", "LOAD", "MODEL").Truncated("MODEL", "USER", "RUN")
 	for _, d := range devices {
 		for _, g := range d.GPUs {
-			state, util, bar, memory, temperature := g.State, "-", "", "-", "-"
+			state := g.State
+			util := "-"
+			bar := ""
+			memory := "-"
+			temperature := "-"
 			switch {
 			case d.Offline():
 				state = "offline"
 			case Silent(d):
 				state = "stale"
 			case !slices.Contains([]string{"lost", "suspect", "unknown"}, g.State):
-				util, bar = fmt.Sprintf("%3.0f%%", g.Utilization), term.Bar(g.Utilization)
+				util = fmt.Sprintf("%3.0f%%", g.Utilization)
+				bar = term.Bar(g.Utilization)
 				memory = Used(g.MemoryUsed, g.MemoryTotal)
 				if g.SharedMemory {
 					memory += ", shared"
@@ -122,7 +127,8 @@ func MarkOffline(ctx context.Context, ios *term.IO, c *client.Client, gpus []api
 		if slices.ContainsFunc(devices, func(d api.Device) bool { return d.ID == g.Node && Silent(d) }) {
 			gpus[i].State = "offline"
 			for j := range g.Spans {
-				g.Spans[j].To, g.Spans[j].Overrun = nil, false
+				g.Spans[j].To = nil
+				g.Spans[j].Overrun = false
 			}
 		}
 	}

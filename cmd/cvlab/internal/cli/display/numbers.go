@@ -60,7 +60,8 @@ func Sparkline(values []api.Number) string {
 	low, high := math.Inf(1), math.Inf(-1)
 	for _, v := range values {
 		if f := float64(v); !math.IsNaN(f) {
-			low, high = min(low, f), max(high, f)
+			low = min(low, f)
+			high = max(high, f)
 		}
 	}
 	var b strings.Builder

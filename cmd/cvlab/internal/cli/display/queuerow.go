@@ -31,7 +31,9 @@ func BySweep(list []api.Experiment) (groups [][]api.Experiment) {
 		key := *cmp.Or(e.Sweep, &e.ID)
 		i, seen := at[key]
 		if !seen {
-			i, at[key], groups = len(groups), len(groups), append(groups, nil)
+			i = len(groups)
+			at[key] = len(groups)
+			groups = append(groups, nil)
 		}
 		groups[i] = append(groups[i], e)
 	}
@@ -151,9 +153,12 @@ func QueueTable(ios *term.IO, rows []Row, now time.Time, title string, value fun
 		t.Optional("PARAMS")
 	}
 	for i, r := range rows {
-		cells, params, figure := r.cells(now), "", ""
+		cells := r.cells(now)
+		params := ""
+		figure := ""
 		if unfolded && !r.Folded() {
-			cells[1], params = withoutParams(leads[i]), Params(leads[i].Params)
+			cells[1] = withoutParams(leads[i])
+			params = Params(leads[i].Params)
 		}
 		if note := &cells[len(cells)-1]; reasons > 0 && !r.waits() {
 			*note = term.Ellipsize(*note, noteWidth)
@@ -171,9 +176,12 @@ func QueueTable(ios *term.IO, rows []Row, now time.Time, title string, value fun
 
 func (r Row) cells(now time.Time) []string {
 	e := r.Lead()
-	id, where, left := term.ID(e.ID), Where(e), Expected(e, now)
+	id := term.ID(e.ID)
+	where := Where(e)
+	left := Expected(e, now)
 	if r.Folded() {
-		id, where = "sweep "+term.ID(*e.Sweep), r.nodes()
+		id = "sweep " + term.ID(*e.Sweep)
+		where = r.nodes()
 		if e.Status == fsm.Running {
 			left = r.left(now)
 		}
@@ -229,7 +237,8 @@ func (r Row) disk() string {
 // summary counts a folded row's experiments by condition, beginning with that of the lead, and adds
 // the lead's reason unless it is making progress.
 func (r Row) summary() string {
-	lead, counts := r.Lead(), map[string]int{}
+	lead := r.Lead()
+	counts := map[string]int{}
 	order := []string{Condition(lead)}
 	for _, e := range r.Members {
 		condition := Condition(e)

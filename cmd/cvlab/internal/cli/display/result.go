@@ -89,7 +89,8 @@ func PrintCaveats(ios *term.IO, r *api.Ranking) {
 // PrintSource prints where an experiment's result was read and, if its goal was guessed, how to
 // correct it.
 func PrintSource(ios *term.IO, e api.Experiment) {
-	r, w := e.Result, Aside(ios)
+	r := e.Result
+	w := Aside(ios)
 	if r == nil {
 		return
 	}

@@ -82,7 +82,8 @@ func notifyListCommand(env *cli.Env) *cobra.Command {
 			t := term.NewTable(env.Stdout, "ID", "USER", "RUNS", "EVENTS", "ADDRESS", "ERROR")
 			t.Optional("USER", "EVENTS")
 			for _, s := range list.Subscriptions {
-				runs, events := "own", "all"
+				runs := "own"
+				events := "all"
 				if s.Project != "" {
 					runs = "project " + s.Project
 				}

@@ -87,7 +87,8 @@ func printDevices(ios *term.IO, found devicesReport) error {
 func machineTable(ios *term.IO, list []api.Device, cluster api.ClusterStatus) *term.Table {
 	t := term.NewTable(ios.Stdout, "MACHINE", "STATE", "ROLE", "LAST SEEN", "CPU", "MEMORY", "GPUS", "KIT", "RUNS", "VERSION", "ADDRESS", "ID")
 	t.Optional("ID", "ADDRESS", "KIT", "GPUS", "LAST SEEN")
-	members, mixed := map[string]api.ClusterNode{}, len(cluster.Nodes) > 0 && commonVersion(cluster) == ""
+	members := map[string]api.ClusterNode{}
+	mixed := len(cluster.Nodes) > 0 && commonVersion(cluster) == ""
 	for _, n := range cluster.Nodes {
 		if !mixed {
 			n.Version = ""
@@ -98,8 +99,10 @@ func machineTable(ios *term.IO, list []api.Device, cluster api.ClusterStatus) *t
 		t.Optional("VERSION") // omits the empty column
 	}
 	for _, d := range list {
-		state, seen := d.State, "-"
-		cpu, memory := fmt.Sprintf("%.0f%%", d.CPU.Utilization), display.Used(d.Memory.Used, d.Memory.Total)
+		state := d.State
+		seen := "-"
+		cpu := fmt.Sprintf("%.0f%%", d.CPU.Utilization)
+		memory := display.Used(d.Memory.Used, d.Memory.Total)
 		if d.Offline() {
 			state = "offline"
 		}
@@ -110,9 +113,13 @@ func machineTable(ios *term.IO, list []api.Device, cluster api.ClusterStatus) *t
 		case !display.Silent(d):
 			state += diskWords(d.DiskState)
 		case d.LastHeard == nil:
-			cpu, memory, seen = "-", "-", "unknown"
+			cpu = "-"
+			memory = "-"
+			seen = "unknown"
 		default:
-			cpu, memory, seen = "-", "-", term.Duration(time.Duration(*d.LastHeard*float64(time.Second)))+" ago"
+			cpu = "-"
+			memory = "-"
+			seen = term.Duration(time.Duration(*d.LastHeard*float64(time.Second))) + " ago"
 		}
 		n := members[d.ID]
 		if len(n.Closed) > 0 {
@@ -219,7 +226,8 @@ func printAlerts(ios *term.IO, list []api.Device) {
 	var lines []string
 	for _, d := range list {
 		for _, f := range d.Frozen {
-			at, lease := f.Since.Local().Format(time.TimeOnly), term.Duration(time.Duration(f.Lease*float64(time.Second)))
+			at := f.Since.Local().Format(time.TimeOnly)
+			lease := term.Duration(time.Duration(f.Lease * float64(time.Second)))
 			if f.Presumed {
 				lines = append(lines, ios.Text("cli.frozen_presumed", "node", d.Name, "experiment", f.Experiment, "time", at))
 				continue
@@ -308,7 +316,8 @@ func printClusterFields(ios *term.IO, s api.ClusterStatus) {
 }
 
 func printCluster(ios *term.IO, found clusterReport) error {
-	s, out := found.ClusterStatus, ios.Stdout
+	s := found.ClusterStatus
+	out := ios.Stdout
 	printClusterFields(ios, s)
 	fmt.Fprintln(out)
 	t := term.NewTable(out, ios.Text("cli.column_machine"), "ID", "ROLE", "STATE", "GPUS", "VERSION", "ADDRESS").Optional("ID", "ADDRESS")

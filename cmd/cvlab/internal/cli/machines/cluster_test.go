@@ -95,7 +95,8 @@ func TestMachineListIncludesTheCluster(t *testing.T) {
 	found.Devices = []api.Device{{ID: "a", Name: "node1", State: "active"}, {ID: "b", Name: "node2", State: "active"}}
 	found.cluster = api.ClusterStatus{ID: "c", Name: "lab", Note: "No voter may fail", Problems: []string{"clocks differ"},
 		Nodes: []api.ClusterNode{{ID: "a", Role: "voter", Version: "v1"}, {ID: "b", Role: "learner", Version: "v2", Stuck: true}}}
-	found.cluster.Answered.ID, found.cluster.Answered.Name = "a", "node1"
+	found.cluster.Answered.ID = "a"
+	found.cluster.Answered.Name = "node1"
 	found.Devices[0].Warnings, found.cluster.Advice = []string{"shared account"}, []string{"shared account", "add a voter"}
 	screen := &term.Buffer{Width: 80}
 	if err := printDevices(&term.IO{Stdout: screen}, found); err != nil {

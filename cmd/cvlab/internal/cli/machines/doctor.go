@@ -150,7 +150,8 @@ func freePorts(s config.Settings) []local.Finding {
 			err = l.Close()
 		}
 		if err != nil {
-			f.OK, f.Detail = false, fmt.Sprintf("%s is in use by another program", x.addr)
+			f.OK = false
+			f.Detail = fmt.Sprintf("%s is in use by another program", x.addr)
 			f.Fix = fmt.Sprintf("Find it with: sudo ss -ltnp 'sport = %s'; or choose another port with --%s", x.addr[strings.LastIndexByte(x.addr, ':'):], x.flag)
 		}
 	}
@@ -177,7 +178,8 @@ func reachPeer(ctx context.Context, ios *term.IO, peer string) []local.Finding {
 			err = conn.Close()
 		}
 		if err != nil {
-			f.OK, f.Detail = false, fmt.Sprintf("port %s/tcp is unreachable: %v", port, err)
+			f.OK = false
+			f.Detail = fmt.Sprintf("port %s/tcp is unreachable: %v", port, err)
 			f.Fix = remedy(ios, err, host, port, "tcp")
 		}
 		found = append(found, f)
@@ -198,7 +200,8 @@ func examineCluster(ctx context.Context, env *cli.Env) []local.Finding {
 		s, err = c.Cluster(ctx)
 	}
 	if err != nil {
-		asked.Detail, asked.Fix = err.Error(), strings.TrimSpace(cli.Advice(err))
+		asked.Detail = err.Error()
+		asked.Fix = strings.TrimSpace(cli.Advice(err))
 		return []local.Finding{asked}
 	}
 	checked := checkMachines(ctx, env.IO, c)
@@ -210,7 +213,8 @@ func examineCluster(ctx context.Context, env *cli.Env) []local.Finding {
 	knowsWrongClock := slices.ContainsFunc(s.Nodes, func(n api.ClusterNode) bool { return n.ClockAhead != 0 })
 	var members []memberFinding
 	for _, n := range s.Nodes {
-		o.URL, o.Fingerprint = "https://"+n.HTTP, n.ID
+		o.URL = "https://" + n.HTTP
+		o.Fingerprint = n.ID
 		members = append(members, examineMember(ctx, env.IO, o, n, !knowsWrongClock)...)
 	}
 	if env.Wording() == message.English { // pipes and JSON keep the released findings
@@ -233,9 +237,12 @@ func checkMachines(ctx context.Context, ios *term.IO, c *client.Client) []local.
 		switch rejected.Status {
 		case http.StatusNotFound, http.StatusMethodNotAllowed:
 			f.OK, f.Skipped = true, true
-			f.Detail, f.Fix = ios.Text("cli.doctor_too_old"), message.New("doctor.upgrade").String()
+			f.Detail = ios.Text("cli.doctor_too_old")
+			f.Fix = message.New("doctor.upgrade").String()
 		case http.StatusForbidden:
-			f.OK, f.Skipped, f.Detail = true, true, "not checked: "+rejected.Detail
+			f.OK = true
+			f.Skipped = true
+			f.Detail = "not checked: " + rejected.Detail
 		}
 	}
 	return []local.Finding{f}
@@ -273,7 +280,9 @@ func judgeCluster(ios *term.IO, s api.ClusterStatus, checked []local.Finding) lo
 	names := map[string]bool{}
 	for _, n := range s.Nodes {
 		if names[n.Name] {
-			f.OK, f.Detail, f.Fix = false, "two machines are named "+n.Name, "Restart one of them with a different --name"
+			f.OK = false
+			f.Detail = "two machines are named " + n.Name
+			f.Fix = "Restart one of them with a different --name"
 		}
 		names[n.Name] = true
 	}

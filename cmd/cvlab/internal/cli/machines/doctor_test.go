@@ -90,7 +90,8 @@ func TestOfflineMachineIsReportedOnce(t *testing.T) {
 				if fix := got[0].Fix; !strings.Contains(fix, "gpu2 is powered on") || !strings.Contains(fix, "8000/tcp") {
 					t.Errorf("the fix is %q, want the power and the port", fix)
 				}
-				got, want = got[1:], unrelated
+				got = got[1:]
+				want = unrelated
 			}
 			if !reflect.DeepEqual(got, want) {
 				t.Errorf("got %+v, want %+v", got, want)

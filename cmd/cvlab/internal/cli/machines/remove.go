@@ -126,9 +126,11 @@ func (d *Departure) HandOver(ctx context.Context, ios *term.IO, c *client.Client
 				"Free space on another machine (cvlab storage) and repeat the command, or add --accept-loss\n"+
 				"To use the machine again: cvlab machine resume %s", cmp.Or(h.Left.Summary, "runs whose copies cannot be counted"), list.String(), node)
 		}
-		step, what := "Copying to the other machines: ", h.Left.Summary
+		step := "Copying to the other machines: "
+		what := h.Left.Summary
 		if what == "" && h.SingleCopy != nil && h.Done < h.Total {
-			step, what = "Making second copies: ", h.SingleCopy.Summary
+			step = "Making second copies: "
+			what = h.SingleCopy.Summary
 		}
 		if !announced && what != "" {
 			announced = true

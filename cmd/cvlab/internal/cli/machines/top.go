@@ -127,7 +127,9 @@ func (b *board) subject() subject {
 
 // Refresh implements term.View.
 func (b *board) Refresh() term.Fetch {
-	c, wanted, lines := b.client, b.subject(), previewLines
+	c := b.client
+	wanted := b.subject()
+	lines := previewLines
 	if b.pane == logPane {
 		lines = logLines
 	}
@@ -159,7 +161,8 @@ func fetchSnapshot(ctx context.Context, c *client.Client) (s snapshot, err error
 	if s.queue, err = c.Queue(ctx, api.QueueQuery{Status: unfinished, Sort: "queue", Limit: topExperiments}); err != nil {
 		return s, err
 	}
-	s.sweeps, s.free = display.Sweeps(ctx, c, s.queue.Experiments), display.Availability(ctx, c)
+	s.sweeps = display.Sweeps(ctx, c, s.queue.Experiments)
+	s.free = display.Availability(ctx, c)
 	return s, nil
 }
 
@@ -238,7 +241,8 @@ func (b *board) Key(ctx context.Context, key string) term.Reaction {
 	case term.KeyPageUp:
 		return b.move(-b.page)
 	case "g":
-		b.pane, b.scroll = gpuPane, 0
+		b.pane = gpuPane
+		b.scroll = 0
 	default:
 		return b.act(key)
 	}
@@ -272,13 +276,15 @@ func (b *board) act(key string) term.Reaction {
 	case sweep != 0 && key == term.KeyLeft:
 		delete(b.unfolded, sweep)
 	case key == "l" || key == term.KeyEnter:
-		b.pane, b.scroll = logPane, 0
+		b.pane = logPane
+		b.scroll = 0
 		if listed {
 			b.selected = row.Lead().ID
 		}
 	case key == "w":
 		// A sweep that is partly running is explained by its first waiting experiment.
-		b.pane, b.scroll = whyPane, 0
+		b.pane = whyPane
+		b.scroll = 0
 		if listed {
 			waiting := slices.IndexFunc(row.Members, func(e api.Experiment) bool { return e.Status != fsm.Running })
 			b.selected = row.Members[max(waiting, 0)].ID

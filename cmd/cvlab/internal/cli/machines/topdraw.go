@@ -36,7 +36,8 @@ func (b *board) Draw(frame *term.Buffer, height int) []string {
 // scrolled returns the visible lines of a pane.
 func (b *board) scrolled(lines []string, room int) []string {
 	room = min(max(room, 0), len(lines))
-	b.page, b.scroll = max(room-1, 1), min(b.scroll, len(lines)-room)
+	b.page = max(room-1, 1)
+	b.scroll = min(b.scroll, len(lines)-room)
 	start := b.scroll
 	if b.pane == logPane {
 		start = len(lines) - room - b.scroll
@@ -46,16 +47,19 @@ func (b *board) scrolled(lines []string, room int) []string {
 
 // footer returns a question, the outcome of an action, or the keys.
 func (b *board) footer(frame *term.Buffer) (lines []string) {
-	style, text := term.Faint, "↑↓ scroll  l log  w why  c cancel  q back"
+	style := term.Faint
+	text := "↑↓ scroll  l log  w why  c cancel  q back"
 	switch row := b.confirming; {
 	case row != nil:
 		what := "run " + term.ID(row.Lead().ID)
 		if row.Folded() {
 			what = fmt.Sprintf("%d runs of sweep %d", len(row.Members), *row.Lead().Sweep)
 		}
-		style, text = term.Yellow, fmt.Sprintf("Cancel %s (%s) by %s? [y/N]", what, term.Ellipsize(row.Name(), 30), row.Lead().User)
+		style = term.Yellow
+		text = fmt.Sprintf("Cancel %s (%s) by %s? [y/N]", what, term.Ellipsize(row.Name(), 30), row.Lead().User)
 	case b.notice != "":
-		style, text = term.Yellow, b.notice
+		style = term.Yellow
+		text = b.notice
 	case b.pane == overviewPane:
 		text = "↑↓ select  →← unfold/fold  l log  w why  c cancel  g GPUs  q quit"
 	case b.pane == gpuPane:
@@ -135,7 +139,8 @@ func (b *board) queueLines(frame *term.Buffer, rows []display.Row, room int) []s
 	inner := &term.Buffer{Width: max(frame.Width-len(mark), 1), Color: frame.Color}
 	t := display.QueueTable(&term.IO{Stdout: inner}, rows, time.Now(), "", nil)
 	t.OneLine = true
-	table, at := t.Lines(), b.position(rows)
+	table := t.Lines()
+	at := b.position(rows)
 	shown := min(max(room-1, 1), len(rows))
 	b.page = shown
 	first := min(max(at-shown/2, 0), len(rows)-shown)

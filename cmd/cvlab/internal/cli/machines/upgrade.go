@@ -260,7 +260,8 @@ func planUpgrade(ctx context.Context, ios *term.IO, c *client.Client, status api
 	for _, n := range status.Nodes {
 		x := machineUpgrade{node: n}
 		if n.State != "alive" {
-			x.do, x.why = stepAway, ios.Text("cli.upgrade_offline")
+			x.do = stepAway
+			x.why = ios.Text("cli.upgrade_offline")
 			plan = append(plan, x)
 			continue
 		}
@@ -269,15 +270,19 @@ func planUpgrade(ctx context.Context, ios *term.IO, c *client.Client, status api
 		no, refused := errors.AsType[*api.Error](err)
 		switch {
 		case refused && no.Status < 500:
-			x.do, x.why = stepHand, no.Detail // a binary that predates upgrade support
+			x.do = stepHand
+			x.why = no.Detail // a binary that predates upgrade support
 		case err != nil:
-			x.do, x.why = stepAway, err.Error()
+			x.do = stepAway
+			x.why = err.Error()
 		case x.of.Platform != program.Platform:
-			x.do, x.why = stepForeign, "runs on "+x.of.Platform+" and needs a binary for that platform"
+			x.do = stepForeign
+			x.why = "runs on " + x.of.Platform + " and needs a binary for that platform"
 		case x.of.SHA256 == program.SHA256:
 			x.do = stepHas
 		case x.of.Obstacle != "":
-			x.do, x.why = stepHand, x.of.Obstacle
+			x.do = stepHand
+			x.why = x.of.Obstacle
 		default:
 			x.do = stepReplace
 		}
@@ -312,12 +317,15 @@ func printPlan(ios *term.IO, program api.Program, plan []machineUpgrade) error {
 	fmt.Fprintf(ios.Stdout, "cvlab %s for %s\n\n", term.Plain(program.Version), program.Platform)
 	t := term.NewTable(ios.Stdout, "STEP", ios.Text("cli.column_machine"), "FROM", "ACTION")
 	for i, x := range plan {
-		step, what := "-", x.why
+		step := "-"
+		what := x.why
 		switch {
 		case x.do == stepReplace && x.node.Role == "leader":
-			step, what = fmt.Sprint(i+1), "replace and restart (last, because it is the leader)"
+			step = fmt.Sprint(i + 1)
+			what = "replace and restart (last, because it is the leader)"
 		case x.do == stepReplace:
-			step, what = fmt.Sprint(i+1), "replace and restart"
+			step = fmt.Sprint(i + 1)
+			what = "replace and restart"
 		case x.do == stepHas:
 			what = "already up to date"
 		case x.do == stepHand:

@@ -81,7 +81,8 @@ func mine(ctx context.Context, ios *term.IO, c *client.Client, since string) err
 	if err != nil {
 		return err
 	}
-	now, who := time.Now(), cluster.ID+" "+me.User
+	now := time.Now()
+	who := cluster.ID + " " + me.User
 	all := loadLooks()
 	visit := all[who].visit(now)
 	x, err := readOverview(ctx, c, me.User, cmp.Or(since, visit.Since.UpTo.Add(time.Millisecond).UTC().Format(time.RFC3339Nano)))
@@ -119,7 +120,8 @@ func readOverview(ctx context.Context, c *client.Client, user, since string) (ov
 	)
 	g, reading := errgroup.WithContext(ctx)
 	list := func(to *api.Queue, q api.QueueQuery, states ...fsm.Status) {
-		q.User, q.Status = user, states
+		q.User = user
+		q.Status = states
 		g.Go(func() (err error) { *to, err = cli.EveryPage(reading, c, q); return err })
 	}
 	list(&ended, api.QueueQuery{Sort: "-ended", Since: since, Zone: cli.LocalZone()}, fsm.Completed, fsm.Failed, fsm.Cancelled)
@@ -138,7 +140,8 @@ func readOverview(ctx context.Context, c *client.Client, user, since string) (ov
 		Ended:    slices.DeleteFunc(ended.Experiments, func(e api.Experiment) bool { return !isNews(e) }),
 		Rankings: map[string]*api.Ranking{}, Share: api.Share{Name: user},
 	}
-	named, in := map[uint64]bool{}, map[string]bool{}
+	named := map[uint64]bool{}
+	in := map[string]bool{}
 	for _, e := range slices.Concat(x.Ended, x.Running, x.Waiting) {
 		named[lineOf(e)], in[e.Project] = true, true
 	}
@@ -185,7 +188,8 @@ func (x *overview) readDetails(ctx context.Context, c *client.Client) {
 		}
 	}
 	_ = g.Wait() // the goroutines return no errors
-	x.Next, x.Curves = slices.DeleteFunc(next, func(why api.Explanation) bool { return why.ID == 0 }), map[uint64][]api.Number{}
+	x.Next = slices.DeleteFunc(next, func(why api.Explanation) bool { return why.ID == 0 })
+	x.Curves = map[uint64][]api.Number{}
 	for i, values := range curves {
 		if len(values) > 0 {
 			x.Curves[x.Running[i].ID] = values

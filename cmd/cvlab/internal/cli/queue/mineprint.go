@@ -123,10 +123,13 @@ func (x overviewCells) endedCells(line []api.Experiment, now time.Time) []string
 }
 
 func (x overviewCells) runningCells(line []api.Experiment, now time.Time) []string {
-	e, progress, left := line[0], "-", line[0].ExpectedEnd.LeftText(now)
+	e := line[0]
+	progress := "-"
+	left := line[0].ExpectedEnd.LeftText(now)
 	if s := x.sweep(e); s != nil {
 		ended := s.Counts[fsm.Completed] + s.Counts[fsm.Failed] + s.Counts[fsm.Cancelled]
-		progress, left = fmt.Sprintf("%d of %d finished, %s", ended, s.Total, runningCounts(x.ios, line)), s.ExpectedEnd.LeftText(now)
+		progress = fmt.Sprintf("%d of %d finished, %s", ended, s.Total, runningCounts(x.ios, line))
+		left = s.ExpectedEnd.LeftText(now)
 	} else if e.Progress != nil {
 		progress = display.Progress(*e.Progress)
 	}
@@ -138,7 +141,8 @@ func (x overviewCells) runningCells(line []api.Experiment, now time.Time) []stri
 		note = display.WithRestart(line[i], note)
 	}
 	if i := slices.IndexFunc(line, func(e api.Experiment) bool { return e.Stalled() }); i >= 0 {
-		left, note = "unknown", fmt.Sprintf("%s (cvlab why %d)", line[i].Progress.Stall.Sentence, line[i].ID)
+		left = "unknown"
+		note = fmt.Sprintf("%s (cvlab why %d)", line[i].Progress.Stall.Sentence, line[i].ID)
 		if x.sweep(e) == nil {
 			progress = "stalled"
 		}
@@ -171,9 +175,11 @@ func printGPUUsers(ios *term.IO, x overview, now time.Time) error {
 		gpus []string
 		ends []time.Time
 	}
-	held, free := map[string]holding{}, []string{}
+	held := map[string]holding{}
+	free := []string{}
 	for _, g := range x.GPUs {
-		name, who := fmt.Sprintf("%s:%d", g.Name, g.Index), "("+g.State+")"
+		name := fmt.Sprintf("%s:%d", g.Name, g.Index)
+		who := "(" + g.State + ")"
 		running := slices.DeleteFunc(slices.Clone(g.Spans), func(s api.Span) bool { return !s.Running })
 		switch {
 		case g.State == "offline": // its runs may have ended
@@ -202,7 +208,8 @@ func printGPUUsers(ios *term.IO, x overview, now time.Time) error {
 	if len(held) > 0 {
 		t := term.NewTable(ios.Stdout, "USED BY", "GPUS", "UNTIL", ios.Text("cli.column_where"))
 		for _, who := range slices.Sorted(maps.Keys(held)) {
-			h, until := held[who], "-"
+			h := held[who]
+			until := "-"
 			if len(h.ends) > 0 {
 				until = strings.TrimPrefix(api.ForecastText(slices.MaxFunc(h.ends, time.Time.Compare), now), "at ")
 				if len(h.ends) < len(h.gpus) {

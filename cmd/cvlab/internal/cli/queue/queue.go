@@ -87,19 +87,23 @@ func listQueue(env *cli.Env, cmd *cobra.Command, q api.QueueQuery, f queueFlags)
 	if f.limit < 1 || f.limit > maxLimit {
 		return exitcode.Usagef("Invalid --limit: expected 1 to %d", maxLimit)
 	}
-	q.Since, q.Until = f.since, f.until
-	q.Limit, q.Cursor = f.limit, f.cursor
+	q.Since = f.since
+	q.Until = f.until
+	q.Limit = f.limit
+	q.Cursor = f.cursor
 	q.Sort = "-id"
 	specific := q.Sweep != 0 || q.Text != "" || len(q.IDs) > 0
 	if f.since != "" || f.until != "" {
 		q.Zone = cli.LocalZone()
 	} else if !f.all && len(q.Status) == 0 && !specific {
-		q.Status, q.Sort = cli.Unfinished(), "queue"
+		q.Status = cli.Unfinished()
+		q.Sort = "queue"
 	}
 	q.Sort = cmp.Or(f.sort, q.Sort)
 	// A search or a sort order is about single experiments.
 	single := f.unfold || specific || f.sort != "" || f.cursor != ""
-	l, w := lister{query: q, fold: !single && !env.JSON && term.IsTerminal(env.Stdout)}, &watcher{}
+	l := lister{query: q, fold: !single && !env.JSON && term.IsTerminal(env.Stdout)}
+	w := &watcher{}
 	ctx := cmd.Context()
 	if f.watch {
 		l.client, w.outdated, err = env.ConnectLive(ctx)

@@ -39,7 +39,8 @@ program; --mine and --user narrow that list. Learn more: cvlab help resuming, cv
 			case cmd.Flags().Changed("on-resume"):
 				r := patch(api.Patch{OnResume: &onResume})
 				if n := len(args) - 1; n >= 0 && slices.Contains([]api.Choice{api.Yes, api.No, api.Auto}, api.Choice(args[n])) {
-					r.Patch.Resumable, args = new(api.Choice(args[n])), args[:n]
+					r.Patch.Resumable = new(api.Choice(args[n]))
+					args = args[:n]
 				}
 				return change{request: r, done: "on-resume set:", next: detailsHint}.apply(env, cmd, s, args)
 			case len(args) == 0 && !byRun:
@@ -117,7 +118,8 @@ func printResumeRecords(ios *term.IO, found api.ResumeRecords) error {
 	if len(found.Records) == 0 {
 		return ios.Done(found, "No program has been seen to resume or start over. Declare a run resumable with: cvlab resumable ID yes")
 	}
-	t, now := term.NewTable(ios.Stdout, "USER", "PROGRAM", "OBSERVED", ios.Text("cli.column_run"), "WHEN"), time.Now()
+	t := term.NewTable(ios.Stdout, "USER", "PROGRAM", "OBSERVED", ios.Text("cli.column_run"), "WHEN")
+	now := time.Now()
 	for _, r := range found.Records {
 		verdict := "resumed"
 		if r.Verdict == api.StartedOver {

@@ -208,7 +208,9 @@ func printAttempts(ios *term.IO, d shown) error {
 		return nil
 	}
 	fmt.Fprintln(ios.Stdout)
-	terminal, said, now := term.IsTerminal(ios.Stdout), display.Note(d.Experiment), time.Now()
+	terminal := term.IsTerminal(ios.Stdout)
+	said := display.Note(d.Experiment)
+	now := time.Now()
 	once := func(sentence string) string {
 		if outcome, found := strings.CutSuffix(sentence, "; "+d.Reason); terminal && found {
 			return outcome
@@ -272,7 +274,8 @@ func printExpected(line func(key, value string), e api.Experiment, now time.Time
 	case e.Status == fsm.Running:
 		line("ends", e.ExpectedEnd.Text(now))
 	case e.Status == fsm.Pending:
-		key, text := "starts", e.ExpectedStart.Text(now)
+		key := "starts"
+		text := e.ExpectedStart.Text(now)
 		if e.Paused != nil {
 			line("paused", clock(&e.Paused.Since))
 			key = "continues"

@@ -36,7 +36,8 @@ func TestAStalledRunIsPrinted(t *testing.T) {
 
 	x := overview{Running: []api.Experiment{e}}
 	wantPrinted(t, func(ios *term.IO) error { return printOverview(ios, x, time.Now()) }, "7 vit stalled unknown no progress for 1h20m (cvlab why 7)")
-	x.Running[0].Sweep, x.Sweeps = new(uint64(7)), []api.Sweep{{ID: 7, Name: "vit", Total: 2, Left: new(1.0)}}
+	x.Running[0].Sweep = new(uint64(7))
+	x.Sweeps = []api.Sweep{{ID: 7, Name: "vit", Total: 2, Left: new(1.0)}}
 	wantPrinted(t, func(ios *term.IO) error { return printOverview(ios, x, time.Now()) }, "0 of 2 finished, 1 running unknown no progress")
 
 	why := explanation{Explanation: api.Explanation{Status: fsm.Running, Sentence: "running on gpu1", Stall: stall}, Stacks: &api.Stacks{Groups: []api.StackGroup{{

@@ -43,7 +43,8 @@ func watchResponses(t *testing.T, asJSON bool) (stdout, stderr string) {
 	page := func(status fsm.Status, reason string) listing {
 		return listing{page: api.Queue{Experiments: []api.Experiment{{ID: 7, Name: "vit", Status: status, Reason: reason}}}}
 	}
-	down, revoked := errors.New("connection refused"), &api.Error{Status: http.StatusUnauthorized}
+	down := errors.New("connection refused")
+	revoked := &api.Error{Status: http.StatusUnauthorized}
 	responses := []struct {
 		listing
 		err error
@@ -105,7 +106,8 @@ func TestWhyGroupsIdenticalLines(t *testing.T) {
 }
 
 func TestBriefWhy(t *testing.T) {
-	now, long := time.Now(), strings.Repeat("and so on ", 40)
+	now := time.Now()
+	long := strings.Repeat("and so on ", 40)
 	for want, x := range map[string]api.Explanation{
 		"All 6 GPUs busy · 2nd in line · start time unknown\nTo start it: a free GPU\nMore: cvlab why 7 --details": {
 			Status: fsm.Pending, Summary: "all 6 GPUs busy", Sentence: long, Line: 2, Start: "a free GPU", Nodes: make([]api.NodeReason, 6),

@@ -97,7 +97,8 @@ func runWait(ctx context.Context, env *cli.Env, f waitFlags, runs cli.Runs) erro
 	heard := time.Now()
 	for {
 		err = c.EventsOf(ctx, query, last, func(e api.Event) error {
-			last, heard = e.ID, time.Now()
+			last = e.ID
+			heard = time.Now()
 			return a.hear(ctx, c, e)
 		})
 		if a.known == nil || !errors.Is(err, api.ErrUnreachable) || time.Since(heard) > silentFor {
@@ -161,7 +162,8 @@ func (a *waitState) read(ctx context.Context, c *client.Client, seen uint64) err
 		return nil
 	}
 	q := a.runs.Query()
-	q.Sort, q.Limit = "id", maxLimit
+	q.Sort = "id"
+	q.Limit = maxLimit
 	query := client.QueueValues(q)
 	for {
 		page, err := client.GetSince[api.Queue](ctx, c, "/api/queue", query, seen)

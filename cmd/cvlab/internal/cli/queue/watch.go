@@ -44,7 +44,8 @@ func (w *watcher) Refresh() term.Fetch {
 // Draw implements term.View.
 func (w *watcher) Draw(frame *term.Buffer, height int) []string {
 	_ = w.current.printRows(&term.IO{Stdout: frame}) // writing to a buffer cannot fail
-	lines, footer := frame.Lines(), "q quit"
+	lines := frame.Lines()
+	footer := "q quit"
 	if room := max(height-1, 0); len(lines) > room {
 		lines, footer = lines[:room], fmt.Sprintf("%s below · %s", term.Count(len(lines)-room, "more line"), footer)
 	} else if len(lines) < room {
@@ -64,7 +65,8 @@ func (w *watcher) Key(_ context.Context, key string) term.Reaction {
 // log prints the list now, and again after each tick at which it has changed. It outlasts an
 // unreachable server, but not a rejected request.
 func (w *watcher) log(ctx context.Context, ios *term.IO, ticks <-chan time.Time) error {
-	printed, warned := "", false
+	printed := ""
+	warned := false
 	for now := time.Now(); ; {
 		request, cancel := context.WithTimeout(ctx, term.RefreshTimeout)
 		apply, err := w.Refresh()(request)

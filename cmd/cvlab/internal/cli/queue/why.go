@@ -67,7 +67,8 @@ func Explain(ctx context.Context, c *client.Client, id uint64) (func(*term.IO) e
 }
 
 func printWhy(ios *term.IO, id uint64, why explanation) error {
-	now, x := time.Now(), why.Explanation
+	now := time.Now()
+	x := why.Explanation
 	say := func(format string, args ...any) { term.PrintText(ios.Stdout, "", fmt.Sprintf(format, args...)) }
 	sayEach := func(texts ...string) {
 		for _, text := range texts {
@@ -178,9 +179,11 @@ func printPlaces(ios *term.IO, x api.Explanation, now time.Time) {
 		machines = m.add(machines, merge)
 	}
 	for _, m := range machines {
-		label, text := m.names[0], m.sentence
+		label := m.names[0]
+		text := m.sentence
 		if len(m.names) > 1 {
-			label, text = term.Count(len(m.names), "machine"), text+" ("+strings.Join(m.names, ", ")+")"
+			label = term.Count(len(m.names), "machine")
+			text = text + " (" + strings.Join(m.names, ", ") + ")"
 		}
 		term.PrintText(ios.Stdout, term.Paint(ios.Stdout, term.Bold, fmt.Sprintf("  %-12s ", label)), text)
 		for _, g := range m.gpus {

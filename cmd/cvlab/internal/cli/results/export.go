@@ -101,7 +101,8 @@ func export(ctx context.Context, ios *term.IO, c *client.Client, projects []stri
 		fmt.Fprintf(ios.Stderr, "warning: %s does not keep private permissions, and the export may contain secrets\n"+
 			"         Restrict who can read it in the options of its mount or share\n", dir)
 	}
-	sum.Unfinished, sum.Bytes = unfinished, x.bytes
+	sum.Unfinished = unfinished
+	sum.Bytes = x.bytes
 	text := fmt.Sprintf("Exported %s to %s (%s downloaded); %d already up to date", term.Count(sum.Exported, "run"), dir, term.Size(uint64(x.bytes)), sum.UpToDate)
 	if unfinished > 0 {
 		text += fmt.Sprintf(", %d not finished yet", unfinished)
@@ -116,7 +117,8 @@ func export(ctx context.Context, ios *term.IO, c *client.Client, projects []stri
 // first, and the number of those that have yet to finish. The project "" stands for all.
 func finishedRuns(ctx context.Context, c *client.Client, projects []string) (list []api.Experiment, unfinished int, err error) {
 	for _, project := range projects {
-		q, readable := api.QueueQuery{Project: project, Limit: 1000}, 0
+		q := api.QueueQuery{Project: project, Limit: 1000}
+		readable := 0
 		for more := true; more; more = q.Cursor != "" {
 			page, err := c.Queue(ctx, q)
 			if err != nil {

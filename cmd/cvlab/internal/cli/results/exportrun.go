@@ -132,7 +132,8 @@ func (r *exporting) fetch(ctx context.Context, id uint64, last stamp) error {
 			if err := r.root.Rename(r.dir, r.dir+old.ExportedAt.Format("-20060102T150405")); err != nil {
 				return err
 			}
-			old, last = api.ExportedRun{}, stamp{}
+			old = api.ExportedRun{}
+			last = stamp{}
 		}
 	}
 	if last.Attempt == lastAttempt(r.record) {
@@ -315,7 +316,8 @@ func (r *exporting) fetchPart(ctx context.Context, p api.ExportedPart) error {
 	}
 	// Links come last, so that none takes the name of a file.
 	for _, key := range slices.Sorted(maps.Keys(manifest)) {
-		name, target := path.Join(p.Dir, key), manifest[key].Link
+		name := path.Join(p.Dir, key)
+		target := manifest[key].Link
 		if target == "" || r.symlink(name, target) {
 			continue
 		}

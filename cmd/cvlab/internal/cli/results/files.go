@@ -129,10 +129,13 @@ func listFiles(ctx context.Context, ios *term.IO, c *client.Client, q client.Fil
 			page.Files = slices.DeleteFunc(page.Files, isAuxiliary)
 			skipped += listed - len(page.Files)
 		}
-		page.Files, page.Passed, page.Copies = append(all.Files, page.Files...), all.Passed+page.Passed, all.Copies+page.Copies
+		page.Files = append(all.Files, page.Files...)
+		page.Passed = all.Passed + page.Passed
+		page.Copies = all.Copies + page.Copies
 		maps.Copy(dirLinks, page.DirLinks)
 		addMissing(&all, page)
-		page.Missing, page.Lost = all.Missing, all.Lost
+		page.Missing = all.Missing
+		page.Lost = all.Lost
 		page.MissingNote = all.MissingNote
 		page.Codes.Set("missing_note", all.Codes.Of("missing_note", all.MissingNote))
 		page.Environments = union(all.Environments, page.Environments)

@@ -102,7 +102,8 @@ func (s *shakyServer) fetch(t *testing.T, wanted, dir string) error {
 }
 
 func noise(n int) []byte {
-	r, b := rand.NewChaCha8([32]byte{1}), make([]byte, n)
+	r := rand.NewChaCha8([32]byte{1})
+	b := make([]byte, n)
 	_, _ = r.Read(b)
 	return b
 }
@@ -173,7 +174,8 @@ func TestGetPutsFilesWhereCpWould(t *testing.T) {
 // A file that is written anew while it is fetched is fetched anew; one that never holds still is given up, and nothing half is left in its place.
 func TestGetOfAFileThatChanges(t *testing.T) {
 	t.Parallel()
-	old, fresh := noise(100<<10), bytes.Repeat([]byte("fresh"), 30<<10)
+	old := noise(100 << 10)
+	fresh := bytes.Repeat([]byte("fresh"), 30<<10)
 	changes := 0
 	s := &shakyServer{files: map[string][]byte{"f": old}, most: 20 << 10}
 	s.before = func(s *shakyServer) {

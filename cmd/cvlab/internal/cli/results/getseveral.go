@@ -84,7 +84,8 @@ func splitGetArgs(args []string, hasSelector bool) (a getArgs, several bool) {
 func (a *getArgs) takeRuns(word string) {
 	for _, suffix := range []string{":best", ":last"} {
 		if runs, found := strings.CutSuffix(word, suffix); found && isListOrFilter(runs) && !strings.HasSuffix(runs, " tag") {
-			word, a.suffix = runs, suffix
+			word = runs
+			a.suffix = suffix
 			break
 		}
 	}

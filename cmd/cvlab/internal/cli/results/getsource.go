@@ -62,7 +62,8 @@ func (d download) run(ctx context.Context, env *cli.Env, args []string) error {
 		if f.BestRun || f.Path == "" {
 			return d.getChosen(ctx, env.IO, c, source)
 		}
-		d.query.ID, wanted = f.Experiment, f.Path
+		d.query.ID = f.Experiment
+		wanted = f.Path
 	} else if d.query.ID, err = cli.ParseID(source); err != nil {
 		return err
 	}
@@ -90,7 +91,8 @@ func (d download) getChosen(ctx context.Context, ios *term.IO, c *client.Client,
 		return err
 	}
 	fmt.Fprintf(ios.Stderr, "file: %s\n", term.Plain(fmt.Sprintf("%d/%s (%s)", found.Experiment, found.Path, found.Reason)))
-	d.query, d.dir = client.FilesQuery{ID: found.Experiment, Attempt: found.Attempt}, cmp.Or(d.dir, ".")
+	d.query = client.FilesQuery{ID: found.Experiment, Attempt: found.Attempt}
+	d.dir = cmp.Or(d.dir, ".")
 	if err := d.get(ctx, ios, c, found.Path); !errors.Is(err, errNoSuchFile) {
 		return err
 	}

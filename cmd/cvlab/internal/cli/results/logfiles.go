@@ -33,14 +33,16 @@ func (l *logFiles) announce(ctx context.Context) (file client.LogOptions, show b
 	}
 	attempt, names, _ := l.client.LogFiles(ctx, l.id, file.Attempt) // the output is useful without
 	if attempt > l.attempt {
-		l.attempt, l.named = attempt, 0
+		l.attempt = attempt
+		l.named = 0
 	}
 	if attempt < l.attempt || len(names) <= l.named {
 		return file, false
 	}
 	names, l.named = names[l.named:], len(names)
 	if l.named == 1 && term.IsTerminal(l.ios.Stdout) && l.isOutputEmpty(ctx) {
-		file.Attempt, file.File = attempt, names[0]
+		file.Attempt = attempt
+		file.File = names[0]
 		fmt.Fprintf(l.ios.Stderr, "cvlab: showing %s, which the training prints to\n", term.Plain(file.File))
 		return file, true
 	}

@@ -15,13 +15,15 @@ import (
 func serveLogs(t *testing.T, output, files string) *client.Client {
 	t.Helper()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		kind, body := r.Header.Get("Accept"), output
+		kind := r.Header.Get("Accept")
+		body := output
 		if name := r.URL.Query().Get("file"); name != "" {
 			body = name
 		}
 		switch {
 		case !strings.HasSuffix(r.URL.Path, "/logs"):
-			kind, body = "application/json", `{"attempt": 1, "attempts": [{"number": 1, "logs": [`+files+`]}]}`
+			kind = "application/json"
+			body = `{"attempt": 1, "attempts": [{"number": 1, "logs": [` + files + `]}]}`
 		case kind == "text/event-stream":
 			body = fmt.Sprintf("event: log\ndata: {\"data\": %q}\n\nevent: end\ndata: {\"status\": \"completed\"}\n\n", body)
 		}

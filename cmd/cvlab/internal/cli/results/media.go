@@ -112,7 +112,8 @@ func listSeries(ios *term.IO, all api.Media) error {
 }
 
 func listMediaFiles(ctx context.Context, ios *term.IO, c *client.Client, q client.FilesQuery, all api.Media, dir string, only url.Values) error {
-	found, known := api.MediaFiles{Files: []api.MediaFile{}}, dir == ""
+	found := api.MediaFiles{Files: []api.MediaFile{}}
+	known := dir == ""
 	t := term.NewTable(ios.Stdout, "STEP", "SAMPLE", "PATH", "ATTEMPT", "SIZE")
 	for _, s := range all.Series {
 		if dir != "" && s.Dir != path.Clean(dir) {

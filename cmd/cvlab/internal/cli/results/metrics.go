@@ -169,10 +169,12 @@ func metricsCSV(ios *term.IO, m api.Metrics) error {
 
 // bestValue returns the best value of a series and its step, if the name implies a direction.
 func bestValue(s api.MetricSeries) (value, step string) {
-	at, v := s.MostStep, s.Most
+	at := s.MostStep
+	v := s.Most
 	goal := metricname.GuessGoal(s.Key)
 	if goal == metricname.Min {
-		at, v = s.LeastStep, s.Least
+		at = s.LeastStep
+		v = s.Least
 	}
 	if goal == "" || math.IsNaN(float64(v)) {
 		return "-", "-"

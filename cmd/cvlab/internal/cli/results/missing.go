@@ -12,7 +12,8 @@ import (
 // so.
 func addMissing(all *api.RunFiles, page api.RunFiles) {
 	if len(page.Missing) > 0 && (len(all.Missing) == 0 || !page.Lost) {
-		all.Lost, all.MissingNote = page.Lost, page.MissingNote
+		all.Lost = page.Lost
+		all.MissingNote = page.MissingNote
 		all.Codes.Set("missing_note", page.Codes.Of("missing_note", page.MissingNote))
 	}
 	all.Missing = append(all.Missing, page.Missing...)

@@ -107,7 +107,8 @@ type lineCounter struct {
 // Write implements io.Writer.
 func (l *lineCounter) Write(p []byte) (n int, err error) {
 	if len(p) > 0 {
-		l.ended, l.open = l.ended+bytes.Count(p, []byte("\n")), p[len(p)-1] != '\n'
+		l.ended = l.ended + bytes.Count(p, []byte("\n"))
+		l.open = p[len(p)-1] != '\n'
 	}
 	n, l.err = l.Writer.Write(p)
 	return n, l.err

@@ -242,7 +242,8 @@ func showProject(env *cli.Env, cmd *cobra.Command, name string, patch api.Projec
 
 func patchOf(metric, goal, keep string) (patch api.ProjectPatch) {
 	if metric != "" {
-		patch.Metric, goal = &metric, cmp.Or(goal, string(metricname.GuessGoal(metric)), string(fsm.Max))
+		patch.Metric = &metric
+		goal = cmp.Or(goal, string(metricname.GuessGoal(metric)), string(fsm.Max))
 	}
 	if goal != "" {
 		patch.Goal = &goal

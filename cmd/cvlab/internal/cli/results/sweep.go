@@ -115,7 +115,8 @@ func leftOfSweep(s api.Sweep) string {
 func fourDigits(v float64) string { return strconv.FormatFloat(v, 'g', 4, 64) }
 
 func printSweep(ios *term.IO, r sweepReport) error {
-	s, a := r.Sweep, r.Analysis
+	s := r.Sweep
+	a := r.Analysis
 	term.PrintText(ios.Stdout, "", fmt.Sprintf("Sweep %d, %s: %s by %s in %s", s.ID, display.Shown(ios.Stdout, s.Label, s.Name), ios.Text("cli.run_count", "count", s.Total), s.User, s.Project))
 	display.PrintCounts(ios, s.Counts, s.Paused)
 	printFailure(ios, s)

@@ -12,7 +12,9 @@ import (
 
 func TestASweepsErrorStaysOutOfAPipe(t *testing.T) {
 	sweep := api.Sweep{ID: 7, Failure: &api.SweepFailure{Error: "KeyError: 'lr'", Experiment: 8, Count: 3, Nodes: []string{"gpu1", "gpu2"}, HeldUntil: &time.Time{}}}
-	terminal, pipe, stderr := &term.Buffer{Width: 120}, &bytes.Buffer{}, &bytes.Buffer{}
+	terminal := &term.Buffer{Width: 120}
+	pipe := &bytes.Buffer{}
+	stderr := &bytes.Buffer{}
 	printFailure(&term.IO{Stdout: terminal}, sweep)
 	printFailure(&term.IO{Stdout: pipe, Stderr: stderr}, sweep)
 	for _, want := range []string{"KeyError: 'lr'", "in 3 runs on gpu1, gpu2", "cvlab logs 8", "cvlab release --sweep 7"} {

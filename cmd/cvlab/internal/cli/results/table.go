@@ -64,7 +64,8 @@ for --text.`,
 			q.Format = ""
 		}
 		if q.Format == "json" && output == "" {
-			q.Format, env.JSON = "", true
+			q.Format = ""
+			env.JSON = true
 		}
 		if output != "" {
 			q.Format = cmp.Or(q.Format, strings.TrimPrefix(filepath.Ext(output), "."), api.FormatMarkdown)
@@ -108,7 +109,8 @@ func selectTable(ctx context.Context, env *cli.Env, s *cli.Selection, q *api.Tab
 	q.Project = selected.Project
 	q.User = selected.User
 	q.Status = selected.Status
-	q.Text, q.Zone = selected.Text, cli.LocalZone()
+	q.Text = selected.Text
+	q.Zone = cli.LocalZone()
 	var numbers []string
 	for _, arg := range args {
 		switch {
@@ -123,7 +125,8 @@ func selectTable(ctx context.Context, env *cli.Env, s *cli.Selection, q *api.Tab
 		}
 	}
 	if len(numbers) == 1 && !strings.ContainsAny(numbers[0], ",-") {
-		sweeps, numbers = append(slices.Clone(sweeps), numbers[0]), nil
+		sweeps = append(slices.Clone(sweeps), numbers[0])
+		numbers = nil
 	}
 	if q.Sweeps, err = env.SweepIDs(ctx, sweeps); err != nil {
 		return err
@@ -168,13 +171,15 @@ func printTable(w io.Writer, t api.MeanTable, l message.Language) error {
 	for _, c := range t.Columns {
 		header = append(header, c.Title)
 	}
-	out, marked := term.NewTable(w, header...), false
+	out := term.NewTable(w, header...)
+	marked := false
 	out.Keys = max(len(t.By), 1)
 	for _, row := range t.Rows {
 		cells := append(slices.Clone(row.Labels), row.Codes.In(l, "count", row.Count)+interruptedMark(w, row.Interrupted))
 		for _, cell := range row.Cells {
 			if cell.Best {
-				cell.Text, marked = cell.Text+" *", true
+				cell.Text = cell.Text + " *"
+				marked = true
 			}
 			cells = append(cells, cell.Text)
 		}

@@ -50,10 +50,15 @@ func newLogWriter(ctx context.Context, c *client.Client, id uint64, rank int, ti
 // seek sets the position of the next byte that is written.
 func (w *logWriter) seek(attempt int, offset int64) {
 	if attempt != w.attempt {
-		w.none, w.late, w.warned = false, false, false
+		w.none = false
+		w.late = false
+		w.warned = false
 	}
 	if attempt != w.attempt || offset != w.offset {
-		w.attempt, w.offset, w.times, w.midLine = attempt, offset, nil, false
+		w.attempt = attempt
+		w.offset = offset
+		w.times = nil
+		w.midLine = false
 	}
 }
 
@@ -82,7 +87,8 @@ func (w *logWriter) Write(p []byte) (int, error) {
 		}
 		text.Write(rest[:n])
 		w.midLine = rest[n-1] != '\r' && rest[n-1] != '\n'
-		w.offset, rest = w.offset+int64(n), rest[n:]
+		w.offset = w.offset + int64(n)
+		rest = rest[n:]
 	}
 	if _, err := w.out.Write(text.Bytes()); err != nil {
 		return 0, err
@@ -115,7 +121,8 @@ func (w *logWriter) load() {
 		case len(got.Times) == 0 && !got.Ended && !w.late && poll < timesPolls && w.pause() == nil:
 			continue
 		}
-		w.times, w.late = got.Times, len(got.Times) == 0
+		w.times = got.Times
+		w.late = len(got.Times) == 0
 		return
 	}
 }

@@ -12,7 +12,8 @@ import (
 
 func TestTimestampsPrefixEachLine(t *testing.T) {
 	first, second := time.Unix(1_800_000_000, 0), time.Unix(1_800_000_060, 0)
-	a, b := first.Format(time.RFC3339)+" ", second.Format(time.RFC3339)+" "
+	a := first.Format(time.RFC3339) + " "
+	b := second.Format(time.RFC3339) + " "
 	blank := strings.Repeat(" ", len(time.Now().Format(time.RFC3339))+1)
 	times := func(spans ...api.LogTime) api.LogTimes { return api.LogTimes{Recorded: true, Times: spans} }
 	for _, c := range []struct {

@@ -32,7 +32,8 @@ func passEnvironments(ctx context.Context, env *cli.Env, c *client.Client, r *ap
 	if r.Environment == "" {
 		dir := environmentInScripts(shellWords(strings.Join(append(scripts, h.words...), "\n")), active)
 		if dir != "" && runsHere(ctx, env, c, *r) {
-			r.Environment, active = dir, slices.DeleteFunc(active, func(other string) bool { return other == dir })
+			r.Environment = dir
+			active = slices.DeleteFunc(active, func(other string) bool { return other == dir })
 		}
 	}
 	if len(active) == 0 {
@@ -123,7 +124,8 @@ func runsHere(ctx context.Context, env *cli.Env, c *client.Client, r api.AddRequ
 	if err != nil || at < 0 {
 		return false
 	}
-	d, want := devices[at], made.Spec.Device
+	d := devices[at]
+	want := made.Spec.Device
 	wantsOtherMachine := want.Node != "" && want.Node != d.Name && want.Node != d.ID
 	if d.NoExec || d.Draining || d.State != "active" || want.Nodes > 1 || wantsOtherMachine {
 		return false

@@ -102,7 +102,8 @@ func (d *dataSearch) complete(r *api.AddRequest) {
 	if d == nil {
 		return
 	}
-	r.Datasets, r.LocalData = slices.Clone(r.Datasets), slices.Concat(r.LocalData, d.found.LocalData)
+	r.Datasets = slices.Clone(r.Datasets)
+	r.LocalData = slices.Concat(r.LocalData, d.found.LocalData)
 	var used []*finddata.Dataset
 	for _, f := range d.found.Datasets {
 		r.Datasets = append(r.Datasets, spec.FormatDataset(f.Input))

@@ -116,7 +116,8 @@ func runSession(ctx context.Context, ios *term.IO, conn net.Conn, argv []string,
 	if err != nil {
 		return 0, err
 	}
-	s.Stdout, s.Stderr = ios.Stdout, ios.Stderr
+	s.Stdout = ios.Stdout
+	s.Stderr = ios.Stderr
 	input, err := s.StdinPipe()
 	if err != nil {
 		return 0, err
@@ -187,7 +188,8 @@ func forwardTerminal(ctx context.Context, ios *term.IO, s *ssh.Session, input io
 			_, _ = input.Write(text)
 		case <-tick.C:
 			if c, r := screenSize(ios); c > 0 && (c != columns || r != rows) {
-				columns, rows = c, r
+				columns = c
+				rows = r
 				_ = s.WindowChange(rows, columns)
 			}
 		}
@@ -200,7 +202,8 @@ const outageTime = 15 * time.Second
 // awaitSession connects to the SSH server inside an experiment. It waits for a pending experiment,
 // and prints the reason for the wait.
 func awaitSession(ctx context.Context, ios *term.IO, c *client.Client, id uint64, rank int) (net.Conn, error) {
-	said, waited := "", false
+	said := ""
+	waited := false
 	for since := time.Now(); ; {
 		conn, err := c.SSH(ctx, id, rank)
 		refusal, refused := errors.AsType[*api.Error](err)
@@ -215,7 +218,8 @@ func awaitSession(ctx context.Context, ios *term.IO, c *client.Client, id uint64
 		case d.Status == fsm.Held:
 			return nil, fmt.Errorf("run %d is held\nRelease it with: cvlab release %d", id, id)
 		case refused && refusal.Status == http.StatusConflict && (d.Status == fsm.Pending || !started(d)):
-			since, waited = time.Now(), true
+			since = time.Now()
+			waited = true
 			if stage := d.WaitStage(); d.Reason != "" && stage != said {
 				_, _ = fmt.Fprintf(ios.Stderr, "Run %d is queued: %s\n", id, term.Plain(d.Reason))
 				said = stage

@@ -55,7 +55,8 @@ func addJobScript(ctx context.Context, ios *term.IO, r *api.AddRequest, args []s
 	case isFile(name) && filepath.IsLocal(name) && !strings.Contains(name, "/"):
 		name = "./" + name // as a command names a file
 	}
-	r.Script, r.Command = text, append([]string{name}, args[1:]...)
+	r.Script = text
+	r.Command = append([]string{name}, args[1:]...)
 	return nil
 }
 
@@ -179,7 +180,8 @@ func suggestSbatch(ios *term.IO, r *api.AddRequest, h submittedCommand) {
 	scripts := shellScripts(r, h)
 	name := "job.sh"
 	if i := slices.IndexFunc(h.words, func(word string) bool { return isFile(word) && sbatch.HasDirectives(head(word, maxScript)) }); i >= 0 {
-		name, scripts = h.words[i], append(scripts, head(h.words[i], maxScript))
+		name = h.words[i]
+		scripts = append(scripts, head(h.words[i], maxScript))
 	}
 	switch {
 	case slices.ContainsFunc(scripts, sbatch.HasDirectives):

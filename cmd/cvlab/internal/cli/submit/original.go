@@ -73,7 +73,9 @@ func (o *original) upload(ctx context.Context, dir string) upload {
 	r := o.request
 	r.Environment = o.Spec.Environment
 	u := newUpload(ctx, o.c, &submitFlags{}, r, o.command, dir)
-	u.fixed, u.former, u.formerFiles = true, ship.OriginOf(o.code), o.code.Files
+	u.fixed = true
+	u.former = ship.OriginOf(o.code)
+	u.formerFiles = o.code.Files
 	u.data = newDataSearch(ctx, o.env, o.c, o.request)
 	return u
 }
@@ -158,7 +160,8 @@ func (o *original) changedPackages(ctx context.Context) (changes []string) {
 	for _, dir := range slices.DeleteFunc(o.snapshots(), func(dir string) bool { return !isEnvironment(dir) }) {
 		_, list, recorded := strings.Cut(string(text), fmt.Sprintf("# %q", dir))
 		list, _, _ = strings.Cut(list, "\n# \"")
-		before, now := strings.Split(strings.TrimSpace(list), "\n")[1:], ship.Packages(dir, time.Time{})
+		before := strings.Split(strings.TrimSpace(list), "\n")[1:]
+		now := ship.Packages(dir, time.Time{})
 		if !recorded {
 			before = missingFrom(ship.Packages(dir, o.CreatedAt), now)
 		}

@@ -141,6 +141,7 @@ func fill(ctx context.Context, ios *term.IO, c *client.Client, r *api.AddRequest
 	for _, change := range made.Proposal.Changes {
 		fmt.Fprintf(ios.Stderr, "added: %s\n", term.Plain(change))
 	}
-	r.Config, r.Set = made.Proposal.Config, nil
+	r.Config = made.Proposal.Config
+	r.Set = nil
 	return nil
 }

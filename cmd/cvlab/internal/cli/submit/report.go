@@ -69,7 +69,8 @@ func (p *report) useDatasets(inputs []api.Input) {
 // notesOnce prints the notes about the code, unless the previous submission has printed the same.
 func (p *report) notesOnce(notes []string) {
 	if dir, err := os.UserCacheDir(); err == nil {
-		file, sum := filepath.Join(dir, "cvlab", "last-notes"), sha256.Sum256(fmt.Appendln(nil, ship.Resolve("."), notes))
+		file := filepath.Join(dir, "cvlab", "last-notes")
+		sum := sha256.Sum256(fmt.Appendln(nil, ship.Resolve("."), notes))
 		p.repeated = head(file, sha256.Size) == string(sum[:])
 		_, noHome := os.Stat(filepath.Dir(dir)) // a missing home must not be created
 		if noHome == nil && !p.repeated && !p.ios.JSON && os.MkdirAll(filepath.Dir(file), 0o700) == nil {

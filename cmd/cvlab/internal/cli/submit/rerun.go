@@ -72,7 +72,8 @@ func rerun(ctx context.Context, env *cli.Env, f *submitFlags, id uint64, current
 	if err != nil {
 		return err
 	}
-	p, q := newReport(env.IO, c), api.AddRequest(f.request)
+	p := newReport(env.IO, c)
+	q := api.AddRequest(f.request)
 	if err := o.replaceSetting(ctx, p, &q, current, f.dryRun); err != nil {
 		return err
 	}
@@ -103,7 +104,8 @@ func rerun(ctx context.Context, env *cli.Env, f *submitFlags, id uint64, current
 // RetryCurrent submits a rerun of each experiment with the options of q and the user's current code
 // and environment. An experiment cannot change its own, since its earlier attempts ran with them.
 func RetryCurrent(ctx context.Context, env *cli.Env, c *client.Client, ids []uint64, q api.AddRequest) error {
-	p, prepared := newReport(env.IO, c), map[string]api.AddRequest{}
+	p := newReport(env.IO, c)
+	prepared := map[string]api.AddRequest{}
 	var all api.Added
 	for _, id := range ids {
 		o, err := readOriginal(ctx, env, c, id, nil)
@@ -122,7 +124,8 @@ func RetryCurrent(ctx context.Context, env *cli.Env, c *client.Client, ids []uin
 		if err != nil {
 			return fmt.Errorf("run %d: %w", id, err)
 		}
-		p.uses, all.Experiments = nil, append(all.Experiments, added.Experiments...)
+		p.uses = nil
+		all.Experiments = append(all.Experiments, added.Experiments...)
 		if !env.JSON {
 			fmt.Fprintln(env.Stdout, env.Text("cli.added_in_place", "experiment", added.Experiments[0].ID, "original", id))
 		}
@@ -190,7 +193,9 @@ func (o *original) currentUpload(ctx context.Context) (upload, error) {
 // currentEnvironments selects the environment in q and returns the directories to snapshot: those
 // that a new submission would use if the user has activated another one, and otherwise the original's.
 func (o *original) currentEnvironments(ctx context.Context, q *api.AddRequest, code string) []string {
-	h, r, old := o.command, o.request, o.snapshots()
+	h := o.command
+	r := o.request
+	old := o.snapshots()
 	if o.Spec.Image != "" || (len(old) == 0 && o.Spec.Environment != "") { // it uses what the machines have
 		return nil
 	}
@@ -210,7 +215,8 @@ func (o *original) currentEnvironments(ctx context.Context, q *api.AddRequest, c
 	useProgramEnvironment(&r, h)
 	passEnvironments(ctx, o.env, o.c, &r, h)
 	dirs := append(environmentsToSnapshot(&submitFlags{}, r, h), kitEnvironments(ctx, o.c, &submitFlags{}, h, code)...)
-	q.Environment, q.ActiveEnvironments = r.Environment, r.ActiveEnvironments
+	q.Environment = r.Environment
+	q.ActiveEnvironments = r.ActiveEnvironments
 	if len(dirs) > 0 && (h.kit || o.Spec.Environment != "") { // or the original's would take precedence
 		q.Environment = dirs[0]
 	}

@@ -64,7 +64,8 @@ func (s *session) run(ctx context.Context, conn *websocket.Conn) (conversation.E
 
 // reopen retries until it has reconnected or gets a permanent error.
 func (s *session) reopen(ctx context.Context) (*websocket.Conn, error) {
-	lost, said := time.Now(), false
+	lost := time.Now()
+	said := false
 	for pause := 50 * time.Millisecond; ; pause = min(2*pause, 2*time.Second) {
 		conn, err := s.open(ctx)
 		if err == nil {
@@ -174,7 +175,8 @@ func (s *session) tell(ctx context.Context, conn *websocket.Conn) error {
 			}
 		case <-tick.C:
 			if c, r := s.size(); c > 0 && (c != columns || r != rows) {
-				columns, rows = c, r
+				columns = c
+				rows = r
 				if err := conversation.Say(ctx, conn, conversation.Control{Rows: uint16(r), Columns: uint16(c)}); err != nil {
 					return err
 				}

@@ -28,7 +28,8 @@ import (
 )
 
 func shellCommand(env *cli.Env) *cobra.Command {
-	f, like := &submitFlags{}, ""
+	f := &submitFlags{}
+	like := ""
 	c := &cobra.Command{
 		Use:   "shell [flags] [-- CMD ARG…] | shell ID",
 		Short: "Open an interactive shell on a GPU through the queue",
@@ -77,7 +78,9 @@ run, and a copy of its files if it is yours. Other flags override its options.`,
 
 func newShell(ctx context.Context, env *cli.Env, f *submitFlags, like string, command []string) (err error) {
 	r := f.request
-	r.Interactive, r.Command, r.Code = true, command, "" // the code is shipped first
+	r.Interactive = true
+	r.Command = command
+	r.Code = "" // the code is shipped first
 	if err := r.Check(); err != nil {
 		return exitcode.Usagef("%w", err)
 	}

@@ -14,7 +14,9 @@ func TestLeaving(t *testing.T) {
 		{[]string{"~~.\r"}, "~.\r", false},
 		{[]string{"~/bin\r"}, "~/bin\r", false},
 	} {
-		e, text, left := escapeFilter{fresh: true}, "", false
+		e := escapeFilter{fresh: true}
+		text := ""
+		left := false
 		for _, piece := range c.typed {
 			if !left {
 				var more []byte

@@ -216,7 +216,8 @@ func (p *report) awaitSnapshot(ctx context.Context, c *client.Client, r api.Scan
 	var files, bytes int64
 	scan, err := c.AwaitScan(ctx, r, func(s api.Scan) {
 		if s.Files != files || s.Bytes != bytes {
-			files, bytes = s.Files, s.Bytes
+			files = s.Files
+			bytes = s.Bytes
 			stalled.Reset(maxStall)
 		}
 		if p.repeated && !term.IsTerminal(p.ios.Stderr) {

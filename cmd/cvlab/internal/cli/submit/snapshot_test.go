@@ -13,7 +13,9 @@ import (
 
 func TestEnvironmentsToSnapshot(t *testing.T) {
 	home := t.TempDir()
-	base, vision, venv := home+"/conda", home+"/conda/envs/vision", home+"/project/.venv"
+	base := home + "/conda"
+	vision := home + "/conda/envs/vision"
+	venv := home + "/project/.venv"
 	for _, name := range []string{base + "/conda-meta/history", base + "/condabin/conda", vision + "/conda-meta/history", venv + "/pyvenv.cfg"} {
 		if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, nil, 0o644)); err != nil {
 			t.Fatal(err)

@@ -49,7 +49,8 @@ earlier. The rest of the file is left unchanged.`,
   cvlab ssh-config --remove                   # remove the section`,
 		Args: cli.NoArgs,
 	}
-	flags, options := c.Flags(), pflag.NewFlagSet("", pflag.ContinueOnError)
+	flags := c.Flags()
+	options := pflag.NewFlagSet("", pflag.ContinueOnError)
 	optionFlags(env, options, &f.request)
 	// The other options describe batch runs, or uploads from the current directory.
 	offered := []string{
@@ -84,7 +85,8 @@ func configureSSH(ctx context.Context, env *cli.Env, f *sshConfigFlags) error {
 	if err != nil {
 		return err
 	}
-	hosts, section := sshconfig.Hosts{}, ""
+	hosts := sshconfig.Hosts{}
+	section := ""
 	if !f.remove || f.host != "" {
 		if hosts, err = sshconfig.LoadHosts(path); err != nil {
 			return err

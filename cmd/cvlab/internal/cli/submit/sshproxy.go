@@ -115,7 +115,8 @@ func loadHost(host string) (api.AddRequest, error) {
 // hostRequest returns the submission of a named host. The run is named after the host, so that any
 // of the user's computers can find it.
 func hostRequest(host string, options spec.Request) api.AddRequest {
-	options.Name, options.Interactive = host, true
+	options.Name = host
+	options.Interactive = true
 	return api.AddRequest(options)
 }
 

@@ -81,7 +81,8 @@ func readsProgram(command []string) (reads, explicit bool) {
 	if at > 0 && !slices.Contains(wrappers, filepath.Base(command[0])) {
 		return false, false
 	}
-	shell, args := isShell(command[at]), command[at+1:]
+	shell := isShell(command[at])
+	args := command[at+1:]
 	for i := 0; i < len(args); i++ {
 		arg := args[i]
 		short := len(arg) > 1 && (arg[0] == '-' || arg[0] == '+') && arg[1] != '-'

@@ -199,7 +199,9 @@ func buildRequest(ios *term.IO, cmd *cobra.Command, f *submitFlags, args []strin
 	case dash < 0 && len(args) == 1:
 		request.Config, err = readConfig(ios, args[0])
 		if args[0] == "-" && isScriptText(request.Config) {
-			request.Script, request.Command, request.Config = request.Config, []string{stdinScript}, ""
+			request.Script = request.Config
+			request.Command = []string{stdinScript}
+			request.Config = ""
 		}
 	case r.Resumable != nil && slices.ContainsFunc(args[:max(dash, min(len(args), 2))], isChoice):
 		err = cli.UsageError(cmd, "--resumable takes its value after an equals sign, such as --resumable=false")
@@ -258,7 +260,8 @@ func followAll(ctx context.Context, env *cli.Env, a api.Added) error {
 	if len(a.Experiments) == 1 {
 		return results.Follow(ctx, env.IO, c, a.Experiments[0].ID, client.LogOptions{}, false)
 	}
-	code, failed := 0, []uint64{}
+	code := 0
+	failed := []uint64{}
 	for _, e := range a.Experiments {
 		fmt.Fprintf(env.Stderr, "==> run %d: %s <==\n", e.ID, term.Plain(display.NameOn(env.Stderr, e)))
 		err := results.Follow(ctx, env.IO, c, e.ID, client.LogOptions{}, false)

@@ -38,12 +38,14 @@ func lookHere(r api.AddRequest) submittedCommand {
 	if err != nil {
 		return submittedCommand{kit: true}
 	}
-	h.kit, h.words = made.Spec.NeedsKit(), made.Spec.Command
+	h.kit = made.Spec.NeedsKit()
+	h.words = made.Spec.Command
 	if h.environment == "" {
 		h.environment = made.Spec.Environment
 	}
 	if made.Spec.Shell != "" {
-		h.shell, h.words = true, []string{made.Spec.Shell}
+		h.shell = true
+		h.words = []string{made.Spec.Shell}
 	}
 	return h
 }

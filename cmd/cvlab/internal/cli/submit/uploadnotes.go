@@ -22,7 +22,8 @@ func (u upload) notes(s *ship.Snapshot) []string {
 	var notes []string
 	var origin pathref.Origin
 	if s != nil {
-		notes, origin = s.Notes, ship.OriginOf(s.CodeSnapshot)
+		notes = s.Notes
+		origin = ship.OriginOf(s.CodeSnapshot)
 	} else if u.fixed {
 		return nil
 	}

@@ -154,10 +154,12 @@ func (t *caller) passVariables(r *api.AddRequest, h submittedCommand) {
 func (t *caller) exportable(offered map[string]string, image bool) (exported map[string]string, withheld []string) {
 	names := slices.Sorted(maps.Keys(offered))
 	slices.SortStableFunc(names, func(a, b string) int { return len(offered[a]) - len(offered[b]) })
-	exported, room := map[string]string{}, spec.MaxExported
+	exported = map[string]string{}
+	room := spec.MaxExported
 	identifier := regexp.MustCompile(`^[A-Za-z_]\w*$`)
 	for _, name := range names {
-		value, foreign := offered[name], image || !t.onMachine()
+		value := offered[name]
+		foreign := image || !t.onMachine()
 		size := len(name) + len(value) + 2
 		switch {
 		case matches(tiedVariables, name) || !identifier.MatchString(name) || (foreign && matches("PATH", name)):
@@ -165,9 +167,11 @@ func (t *caller) exportable(offered map[string]string, image bool) (exported map
 			withheld = append(withheld, name)
 		case name == "PATH": // the run activates its environments itself
 			dirs := slices.DeleteFunc(filepath.SplitList(value), func(dir string) bool { return environmentOf(filepath.Join(dir, "python")) != "" })
-			exported[name], room = strings.Join(dirs, ":"), room-size
+			exported[name] = strings.Join(dirs, ":")
+			room = room - size
 		default:
-			exported[name], room = value, room-size
+			exported[name] = value
+			room = room - size
 		}
 	}
 	return exported, withheld

@@ -53,14 +53,19 @@ func Login(ctx context.Context, log *slog.Logger) map[string]string {
 
 // fillAccount fills in missing variables from the user database.
 func fillAccount(env map[string]string) {
-	home, name, shell := "", "", ""
+	home := ""
+	name := ""
+	shell := ""
 	if u, err := user.LookupId(strconv.Itoa(os.Geteuid())); err == nil {
-		home, name = u.HomeDir, u.Username
+		home = u.HomeDir
+		name = u.Username
 	}
 	// Only getent provides the shell and, in a binary without cgo, LDAP accounts.
 	if out, err := exec.Command("getent", "passwd", strconv.Itoa(os.Geteuid())).Output(); err == nil {
 		if f := strings.Split(strings.TrimSpace(string(out)), ":"); len(f) == 7 {
-			name, home, shell = f[0], f[5], f[6]
+			name = f[0]
+			home = f[5]
+			shell = f[6]
 		}
 	}
 	for k, v := range map[string]string{"HOME": home, "USER": name, "LOGNAME": name, "SHELL": shell} {

@@ -122,7 +122,8 @@ func (c *Hook) bringCode(ctx context.Context, o hook.Request, res *hook.Result) 
 	if c.source == nil {
 		return errors.New("this node cannot unpack shipped code")
 	}
-	digest, into := o.Spec.Code, filepath.Join(job.Dir, layout.CodeDir)
+	digest := o.Spec.Code
+	into := filepath.Join(job.Dir, layout.CodeDir)
 	err := o.WhileWanted(ctx, c.Replica, func(ctx context.Context) error {
 		return c.checkOut(ctx, digest, into, c.reachAs(job.Account))
 	})
@@ -161,7 +162,8 @@ func (c *Hook) neededCode(held func() []string) map[string]bool {
 	for _, status := range []fsm.Status{fsm.Pending, fsm.Running, fsm.Held} {
 		for e := range v.ByStatus(status) {
 			if e.Batch != batch {
-				batch, needed[v.Spec(e).Code] = e.Batch, true
+				batch = e.Batch
+				needed[v.Spec(e).Code] = true
 			}
 		}
 	}

@@ -26,7 +26,8 @@ func enterCopy(o hook.Request, res *hook.Result, origin pathref.Origin, into str
 		}
 	}
 	res.Argv, _ = origin.RelocateWords(o.Job.Argv, into)
-	given, env := hook.EnvMap(o.Job.Env), res.Env
+	given := hook.EnvMap(o.Job.Env)
+	env := res.Env
 	for name := range o.OwnVariables() {
 		if value, set := given[name]; set {
 			env[name], _ = origin.Relocate(name+"=", value, into)

@@ -32,7 +32,8 @@ func (c *Hook) unpack(ctx context.Context, digest string) error {
 		return nil
 	}
 	// The old tree stays meanwhile, because the cleanup of interrupted attempts looks up names in it.
-	fresh, stale := tree+".new", tree+".old"
+	fresh := tree + ".new"
+	stale := tree + ".old"
 	if err := os.MkdirAll(home, 0o700); err != nil {
 		return err
 	}

@@ -26,9 +26,11 @@ func (c *Hook) provideVenv(o hook.Request, res *hook.Result, into string) error 
 	if o.Spec.Env["UV_PROJECT_ENVIRONMENT"] != "" {
 		return nil
 	}
-	dir, name := c.store.Home(o.Spec.Code), layout.InstalledDir
+	dir := c.store.Home(o.Spec.Code)
+	name := layout.InstalledDir
 	if as := o.Job.Account; as != nil {
-		dir, name = filepath.Join(c.Dirs.OwnDir(as.UID), layout.InstalledDir), o.Spec.Code
+		dir = filepath.Join(c.Dirs.OwnDir(as.UID), layout.InstalledDir)
+		name = o.Spec.Code
 	}
 	n, err := c.store.lease(o.Spec.Code, o.Attempt.Token, c.Replica.Ended)
 	if err != nil {

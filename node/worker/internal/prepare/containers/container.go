@@ -152,7 +152,8 @@ func (h *Hook) openContainer(plan *container.Plan, job executor.Job) error {
 // those of the login do unless they describe the host.
 func splitEnvironment(plan *container.Plan, env, login, asked map[string]string) map[string]string {
 	host := maps.Clone(env)
-	plan.Set, plan.Search = map[string]string{}, map[string]container.SearchPath{}
+	plan.Set = map[string]string{}
+	plan.Search = map[string]container.SearchPath{}
 	plan.Inherit = []string{supervisor.MarkVariable}
 	for _, name := range slices.Sorted(maps.Keys(env)) {
 		usual, inLogin := login[name]

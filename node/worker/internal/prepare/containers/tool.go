@@ -43,7 +43,8 @@ func (p *portableProgram) provide(plan *container.Plan) error {
 	}
 	search := plan.Search["PATH"]
 	search.Before = append(search.Before, bin)
-	plan.Search["PATH"], plan.Command = search, filepath.Join(bin, "cvlab")
+	plan.Search["PATH"] = search
+	plan.Command = filepath.Join(bin, "cvlab")
 	if info, err := os.Stat(proc.Executable); err == nil && info.Mode()&0o001 == 0 {
 		plan.Launcher = filepath.Join(lib, "cvlab")
 	}

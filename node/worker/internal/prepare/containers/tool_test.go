@@ -10,7 +10,9 @@ import (
 // A leftover of an interrupted copy is replaced. If it is a link, its target is left alone.
 func TestCopyProgramReplacesOnlyItsLeftover(t *testing.T) {
 	dir := t.TempDir()
-	from, to, other := filepath.Join(dir, "from"), filepath.Join(dir, "to"), filepath.Join(dir, "other")
+	from := filepath.Join(dir, "from")
+	to := filepath.Join(dir, "to")
+	other := filepath.Join(dir, "other")
 	err := errors.Join(os.WriteFile(from, []byte("new"), 0o600), os.WriteFile(to, []byte("old"), 0o600),
 		os.WriteFile(other, []byte("other"), 0o600), os.Symlink(other, to+".new"))
 	if err != nil {

@@ -174,7 +174,8 @@ func (v *provision) note(m message.Message) {
 // the job names it, or else uses what is there. A link there would outlive the run, and could show
 // only one version.
 func (v *provision) placeAbsolute(ctx context.Context, d *dataset) error {
-	target, why := d.Path, d.noMount
+	target := d.Path
+	why := d.noMount
 	if !v.o.InContainer() {
 		if err := v.o.Job.Account.Try(func() error { target = layout.RealPath(d.Path); return nil }); err != nil {
 			return err
@@ -190,7 +191,8 @@ func (v *provision) placeAbsolute(ctx context.Context, d *dataset) error {
 	if why == nil {
 		if d.layer != nil && d.source != d.root && !d.layer.Linkless { // the search reads every directory
 			top := d.layer.Mounts[0].Layer
-			top.Relink, top.Anchor = append(top.Relink, d.source[len(d.root)+1:]), d.anchor
+			top.Relink = append(top.Relink, d.source[len(d.root)+1:])
+			top.Anchor = d.anchor
 		}
 		v.Mounts = append(v.Mounts, mounts...)
 		return nil

@@ -78,7 +78,9 @@ func (v *provision) openTree(ctx context.Context, d *dataset) (err error) {
 		d.root = layout.RealPath(d.root)
 	}
 	if t := v.h.Replica.View().Tree(d.Tree); t != nil { // a transfer does not change this owner
-		d.original, d.mark, d.own = t.Path, t.Mark, t.Owner == v.o.Experiment.User
+		d.original = t.Path
+		d.mark = t.Mark
+		d.own = t.Owner == v.o.Experiment.User
 	}
 	d.reachable = v.o.Job.Account.Try(func() error { _, err := resolveDir(d.root); return err }) == nil
 	d.layer, err = v.h.Layers.OverTree(ctx, v.o, d.Tree, lease)

@@ -68,7 +68,8 @@ func (v *provision) placeRelative(all []*dataset) error {
 func (v *provision) placeIn(run, dir string, points []point) error {
 	groups := byEntry(points)
 	for _, name := range slices.Sorted(maps.Keys(groups)) {
-		at, group := filepath.Join(dir, name), groups[name]
+		at := filepath.Join(dir, name)
+		group := groups[name]
 		var err error
 		switch real := layout.RealPath(at); {
 		case group[0].below == "":
@@ -157,7 +158,8 @@ func (v *provision) fillView(view, dir string, points []point) error {
 	}
 	groups := byEntry(points)
 	for _, name := range slices.Sorted(maps.Keys(groups)) {
-		at, group := filepath.Join(view, name), groups[name]
+		at := filepath.Join(view, name)
+		group := groups[name]
 		var err error
 		if group[0].below == "" {
 			err = v.attach(group[0].dataset, at, at)

@@ -64,7 +64,8 @@ func (v *provision) mayRead(name string) bool {
 
 // readableBy reports whether a file's mode lets an account read it. A nil account is the node's.
 func readableBy(info fs.FileInfo, a *account.Account) bool {
-	s, want := info.Sys().(*syscall.Stat_t), fs.FileMode(0o4)
+	s := info.Sys().(*syscall.Stat_t)
+	want := fs.FileMode(0o4)
 	if info.IsDir() {
 		want |= 0o1
 	}

@@ -46,11 +46,13 @@ func (v *provision) provideWeights(all []*dataset) error {
 		for _, d := range caches {
 			key = append(key, d.Tree, d.anchor)
 		}
-		view, env := v.viewFor(library, key), hook.EnvMap(v.Apply(v.o.Job).Env)
+		view := v.viewFor(library, key)
+		env := hook.EnvMap(v.Apply(v.o.Job).Env)
 		if err := v.makeView(view, caches); err != nil {
 			return err
 		}
-		own, levels := localdata.CacheOf(library, func(name string) string { return env[name] }), []string{"."}
+		own := localdata.CacheOf(library, func(name string) string { return env[name] })
+		levels := []string{"."}
 		v.Declare(places.Machine, view, own)
 		if library == fsm.HubTorch {
 			v.Set("TORCH_HOME", view)

@@ -22,7 +22,8 @@ const DefaultEnvironment = "default"
 // surround wraps an experiment's command in its Python environment. It runs last, when the
 // directory and variables are known.
 func (h *Hook) surround(o hook.Request, copies snapshots) (hook.Result, error) {
-	s, res := &o.Spec, copies.Result
+	s := &o.Spec
+	res := copies.Result
 	if s.NeedsKit() && !Selected(s) {
 		return res, nil
 	}
@@ -53,7 +54,8 @@ func (h *Hook) surround(o hook.Request, copies snapshots) (hook.Result, error) {
 // activate has the same effect as activating a spec's Python environments in a shell. It returns
 // the steps that only bash can perform.
 func (h *Hook) activate(o hook.Request, res *hook.Result, copies snapshots) (steps string, _ error) {
-	s, env := &o.Spec, res.Env
+	s := &o.Spec
+	env := res.Env
 	if s.Environment == fsm.EnvironmentNone {
 		return "", nil
 	}
@@ -176,5 +178,7 @@ func (e pythonEnvironment) enter(env map[string]string) {
 		return
 	}
 	delete(env, "VIRTUAL_ENV")
-	env["CONDA_PREFIX"], env["CONDA_DEFAULT_ENV"], env["CONDA_SHLVL"] = e.dir, filepath.Base(e.dir), "1"
+	env["CONDA_PREFIX"] = e.dir
+	env["CONDA_DEFAULT_ENV"] = filepath.Base(e.dir)
+	env["CONDA_SHLVL"] = "1"
 }

@@ -24,7 +24,8 @@ func runIn(t *testing.T, w *Hook, s fsm.Spec, argv ...string) (string, error) {
 	}
 	job = res.Apply(job)
 	c := exec.Command(hook.FindProgram(job.Argv[0], hook.EnvMap(job.Env)["PATH"], job.Dir), job.Argv[1:]...)
-	c.Env, c.Dir = job.Env, job.Dir
+	c.Env = job.Env
+	c.Dir = job.Dir
 	out, err := c.CombinedOutput()
 	if err != nil {
 		t.Fatalf("%q: %v: %s", job.Argv, err, out)

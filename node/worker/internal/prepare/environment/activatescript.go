@@ -39,7 +39,8 @@ func inspect(files *envtree.Environment, dir string, conda bool, visible func(st
 	for _, lib := range files.Glob(dir+"/lib", "python3.*") {
 		e.userSites = append(e.userSites, filepath.Join("lib", filepath.Base(lib), "site-packages"))
 	}
-	variables, scripts := condaVariables(files, dir), files.Glob(dir+"/etc/conda/activate.d", "*.sh")
+	variables := condaVariables(files, dir)
+	scripts := files.Glob(dir+"/etc/conda/activate.d", "*.sh")
 	for _, name := range slices.Sorted(maps.Keys(variables)) {
 		step("export", name+"="+variables[name])
 	}

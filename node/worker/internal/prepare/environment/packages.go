@@ -31,7 +31,8 @@ func listPackages(o hook.Request, job executor.Job, program string) string {
 	}
 	heading := "the Python that the run started"
 	if !strings.HasPrefix(filepath.Base(program), "python") {
-		program, heading = "python3", runs.PackagesGuessed
+		program = "python3"
+		heading = runs.PackagesGuessed
 	}
 	_ = job.Account.Try(func() error { // the list is optional
 		if python := hook.FindProgram(program, hook.EnvMap(job.Env)["PATH"], job.Dir); python != "" {

@@ -41,7 +41,8 @@ func (h *Hook) mountSnapshots(ctx context.Context, o hook.Request, copies []copi
 		list = append(list, root.layers...)
 		provided.declare(whole)
 		var scripts source
-		move, base := c.BaseOnly(""), ""
+		move := c.BaseOnly("")
+		base := ""
 		if c.Base != nil {
 			if move, base, err = h.relocateSnapshot(ctx, o, c, false); err != nil {
 				return nil, err

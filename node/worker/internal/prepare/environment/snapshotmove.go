@@ -33,9 +33,11 @@ func (h *Hook) bootTag() string { return fmt.Sprintf("%08x", crc32.ChecksumIEEE(
 // directory that holds the result. It is created once for all runs of an account.
 func (h *Hook) relocateSnapshot(ctx context.Context, o hook.Request, c copied, whole bool) (*envtree.Relocation, string, error) {
 	// The name is short, because conda's binaries limit the length of a prefix.
-	name, relocate := fmt.Sprintf("%.16s-%s-base", c.input.Tree, h.bootTag()), c.BaseOnly
+	name := fmt.Sprintf("%.16s-%s-base", c.input.Tree, h.bootTag())
+	relocate := c.BaseOnly
 	if whole {
-		name, relocate = strings.TrimSuffix(name, "-base"), c.Whole
+		name = strings.TrimSuffix(name, "-base")
+		relocate = c.Whole
 		if o.Person != nil {
 			name += fmt.Sprint("-", o.Person.UID)
 		}

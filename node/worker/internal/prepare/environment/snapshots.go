@@ -122,7 +122,8 @@ func (h *Hook) sharedButIncompatible(ctx context.Context, o hook.Request, in fsm
 		h.Replica.AwaitAttempt(ctx, o.Attempt.Token)
 	}
 	v := h.Replica.View()
-	tree, self := v.Tree(in.Tree), v.Node(h.Replica.ID())
+	tree := v.Tree(in.Tree)
+	self := v.Node(h.Replica.ID())
 	if tree == nil || self == nil {
 		return why
 	}

@@ -25,28 +25,35 @@ func (g *Rendezvous) Tell(env map[string]string, gpus int) {
 	if g == nil {
 		return
 	}
-	processes, port := max(1, gpus), strconv.Itoa(g.Port)
+	processes := max(1, gpus)
+	port := strconv.Itoa(g.Port)
 	if g.Nodes > 1 {
-		env["MASTER_ADDR"], env["MASTER_PORT"] = g.Address, port
+		env["MASTER_ADDR"] = g.Address
+		env["MASTER_PORT"] = port
 		env["NNODES"], env["NODE_RANK"] = strconv.Itoa(g.Nodes), strconv.Itoa(g.Rank)
 	}
 	unless := map[string]string{
 		"PET_NNODES": strconv.Itoa(g.Nodes), "PET_NODE_RANK": strconv.Itoa(g.Rank), "PET_NPROC_PER_NODE": strconv.Itoa(processes),
 	}
 	if g.Port != 0 { // otherwise the programs' defaults suffice
-		unless["MASTER_ADDR"], unless["MASTER_PORT"] = g.Address, port
-		unless["PET_MASTER_ADDR"], unless["PET_MASTER_PORT"] = bracketed(g.Address), port
+		unless["MASTER_ADDR"] = g.Address
+		unless["MASTER_PORT"] = port
+		unless["PET_MASTER_ADDR"] = bracketed(g.Address)
+		unless["PET_MASTER_PORT"] = port
 	}
 	if g.Nodes > 1 && processes == 1 {
 		// The program itself is the only process on this machine. With more processes, a launcher
 		// must start them first, and a program that launches them itself would take these variables
 		// to mean that this was already done.
-		unless["RANK"], unless["WORLD_SIZE"], unless["LOCAL_RANK"] = strconv.Itoa(g.Rank), strconv.Itoa(g.Nodes), "0"
+		unless["RANK"] = strconv.Itoa(g.Rank)
+		unless["WORLD_SIZE"] = strconv.Itoa(g.Nodes)
+		unless["LOCAL_RANK"] = "0"
 	}
 	if g.Device != "" {
 		// Otherwise gloo uses the address of the host name, which is 127.0.1.1 on most hosts, and
 		// NCCL uses the first interface.
-		unless["GLOO_SOCKET_IFNAME"], unless["NCCL_SOCKET_IFNAME"] = g.Device, "="+g.Device
+		unless["GLOO_SOCKET_IFNAME"] = g.Device
+		unless["NCCL_SOCKET_IFNAME"] = "=" + g.Device
 	}
 	for name, value := range unless {
 		if _, set := env[name]; !set {

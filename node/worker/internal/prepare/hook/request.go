@@ -78,7 +78,8 @@ func (o Request) WhileWanted(ctx context.Context, r *replica.Replica, bring func
 // Decided waits until the replica has the attempt, and therefore everything before it. On the other
 // ranks of a gang it also waits for the Start of rank 0, which decides how the gang resumes.
 func (o Request) Decided(ctx context.Context, r *replica.Replica) (fsm.View, *fsm.Attempt, error) {
-	token, follows := o.Attempt.Token, o.Attempt.Rank(r.ID()) > 0
+	token := o.Attempt.Token
+	follows := o.Attempt.Rank(r.ID()) > 0
 	known := r.Await(ctx, func(v fsm.View) bool {
 		a := v.Attempt(token)
 		return a != nil && (!follows || a.Parts()[0].State() != fsm.AttemptAssigned)

@@ -145,7 +145,8 @@ func partsToTry(view *trees.View) int {
 		for i, part := range view.Parts {
 			var st unix.Stat_t
 			if unix.Stat(part.Dir, &st) != nil || !seen[st.Dev] {
-				seen[st.Dev], count = true, max(count, i+1)
+				seen[st.Dev] = true
+				count = max(count, i+1)
 			}
 		}
 	})

@@ -85,7 +85,8 @@ func (l *Layout) DataDir() string { return filepath.Join(filepath.Dir(l.runs), "
 
 // SharedDirs returns DataDir, and each user's directories for downloads and home, if they exist.
 func (l *Layout) SharedDirs() []string {
-	dirs, people := []string{l.DataDir()}, filepath.Dir(l.OwnDir(0))
+	dirs := []string{l.DataDir()}
+	people := filepath.Dir(l.OwnDir(0))
 	entries, _ := os.ReadDir(people) // only a root node has it
 	for _, e := range entries {
 		dirs = append(dirs, filepath.Join(people, e.Name(), "data"), filepath.Join(people, e.Name(), "home"))
@@ -309,7 +310,8 @@ func (l *Layout) DataFor(a *account.Account, common string) (string, error) {
 // LinkData makes the data of a kit visible as ./data, where its datasets look for it and put what they download: the first kit's that has any.
 // One without gets nothing written into it: this machine's runs share a directory beside theirs then.
 func (l *Layout) LinkData(as *account.Account, dir string, kits ...string) error {
-	there, data := false, filepath.Join(filepath.Dir(l.runs), "data")
+	there := false
+	data := filepath.Join(filepath.Dir(l.runs), "data")
 	for _, kit := range kits {
 		if kit == "" {
 			continue

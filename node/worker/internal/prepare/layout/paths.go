@@ -38,7 +38,8 @@ func RealPath(name string) string {
 		if real, err := filepath.EvalSymlinks(name); err == nil {
 			return real
 		}
-		rest, at := "", name
+		rest := ""
+		at := name
 		for ; at != "/"; at = filepath.Dir(at) {
 			if _, err := os.Lstat(at); err == nil {
 				break

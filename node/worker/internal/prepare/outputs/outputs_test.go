@@ -84,7 +84,9 @@ func TestWhatALayerKeeps(t *testing.T) {
 }
 
 func TestNoLinkLeadsOutOfARunOrLayer(t *testing.T) {
-	run, upper, other := t.TempDir(), t.TempDir(), t.TempDir()
+	run := t.TempDir()
+	upper := t.TempDir()
+	other := t.TempDir()
 	write(t, other, "d/file")
 	parts := []places.Part{{Upper: upper, Path: "."}}
 	must(t, os.Symlink(other, filepath.Join(run, runs.DatasetWrites+"1")))

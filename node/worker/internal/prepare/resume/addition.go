@@ -70,7 +70,8 @@ func (h *Hook) addArguments(ctx context.Context, o hook.Request, res *start) err
 		if x == nil {
 			return nil
 		}
-		res.Addition, res.notes = x, slices.Insert(res.notes, 0, x.Note)
+		res.Addition = x
+		res.notes = slices.Insert(res.notes, 0, x.Note)
 		plan, err := json.Marshal(hookPlan{
 			Via: x.Via, Args: x.Args, Checkpoint: x.Checkpoint, Program: x.Program, Ranks: facts.RankPrograms(),
 			AnyArguments: !o.Spec.Continues.IsZero(),
@@ -106,7 +107,8 @@ func readsArguments(s *fsm.Spec) bool {
 
 // chooseAddition returns nil if there is nothing to add or to explain.
 func chooseAddition(o hook.Request, v fsm.View, a *fsm.Attempt, res *start, found *resume.Checkpoints) (*fsm.Addition, error) {
-	ancestors, facts := v.Ancestors(a), &res.inherited.facts
+	ancestors := v.Ancestors(a)
+	facts := &res.inherited.facts
 	switch rejected := v.FallsBack(a); {
 	case v.Version() < fsm.Version18, len(ancestors) == 0, o.Spec.NeedsKit(), o.Spec.OnResume == fsm.OnResumeNone:
 		return nil, nil

@@ -45,7 +45,8 @@ func (r runRoot) removeSupplied(in *runs.Inputs, origin runs.Origin) error {
 		return nil
 	}
 	if !in.Cleaned {
-		in.Gone, in.Cleaned = in.Deleted(r.mayExist, r.readlink), true
+		in.Gone = in.Deleted(r.mayExist, r.readlink)
+		in.Cleaned = true
 		r.keepChangedCheckpoint(in)
 		if err := r.writeInputs(in); err != nil {
 			return err

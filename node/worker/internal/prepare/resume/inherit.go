@@ -92,14 +92,16 @@ func (h *Hook) gather(ctx context.Context, o hook.Request, res *start) error {
 		if err != nil {
 			return err
 		}
-		ancestors, x := v.Ancestors(a), &res.inherited
+		ancestors := v.Ancestors(a)
+		x := &res.inherited
 		if len(ancestors) == 0 {
 			return nil
 		}
 		follows := a.Rank(h.Replica.ID()) > 0
 		switch refusal := v.Refusal(a); {
 		case o.Experiment.ResumeMode(&o.Spec) == fsm.ResumeClean:
-			res.Clean, x.fresh = message.New("resume.clean_option"), true
+			res.Clean = message.New("resume.clean_option")
+			x.fresh = true
 		case refusal != nil:
 			res.Clean = message.New("resume.clean_refused", "attempt", refusal.Number)
 		case follows && a.Restored != nil:
@@ -120,7 +122,8 @@ func (h *Hook) gather(ctx context.Context, o hook.Request, res *start) error {
 				return fmt.Errorf("restore the checkpoints of attempt %d: %w", sources[0].Number, err)
 			}
 			if usable {
-				ancestors, x.furthest = sources, sources[0].Token
+				ancestors = sources
+				x.furthest = sources[0].Token
 			} else {
 				res.notes = append(res.notes, message.New("resume.furthest_overwritten", "attempt", sources[0].Number))
 			}
@@ -157,7 +160,9 @@ func (h *Hook) collect(ctx context.Context, o hook.Request, ancestors []*fsm.Att
 	if err := h.collectRank(ctx, o, ancestors, rank, &ofRank); err != nil {
 		return err
 	}
-	x.bytes, x.deleted, x.omitted = ofRank.bytes, ofRank.deleted, ofRank.omitted
+	x.bytes = ofRank.bytes
+	x.deleted = ofRank.deleted
+	x.omitted = ofRank.omitted
 	own := map[string]bool{}
 	if err := walkFiles(gathered, func(name string, _ fs.FileInfo) error { own[name] = true; return nil }); err != nil {
 		return err
@@ -169,7 +174,8 @@ func (h *Hook) collect(ctx context.Context, o hook.Request, ancestors []*fsm.Att
 	if x.inPlace && len(ancestors) > 0 && x.from != ancestors[0] {
 		return hook.NotHere(message.Err("resume.rank_lacks_files", "attempt", ancestors[0].Number))
 	}
-	x.intact, x.shared = false, map[string]bool{}
+	x.intact = false
+	x.shared = map[string]bool{}
 	return walkFiles(gathered, func(name string, _ fs.FileInfo) error { x.shared[name] = !own[name]; return nil })
 }
 
@@ -324,7 +330,8 @@ func (h *Hook) offerPrevious(ctx context.Context, o hook.Request, res *start) {
 
 // previous returns a directory with the layout of a run directory, or "" if there are no files.
 func (h *Hook) previous(ctx context.Context, o hook.Request, res *start) (string, error) {
-	x, v := res.inherited, h.Replica.View()
+	x := res.inherited
+	v := h.Replica.View()
 	ancestors := v.Ancestors(&o.Attempt)
 	if len(ancestors) == 0 {
 		return "", nil

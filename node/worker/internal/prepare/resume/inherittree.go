@@ -87,7 +87,8 @@ func dropShared(dir string) error {
 // deleted, moves the gathered files into place, and adds them to the manifest. It returns when the
 // newest file was written, or zero if there is none.
 func install(dir, workDir string, res *start, deleted []string, originOf func(name string) runs.Origin) (newest time.Time, err error) {
-	gathered, in := filepath.Join(dir, gatheredDir), res.inputs
+	gathered := filepath.Join(dir, gatheredDir)
+	in := res.inputs
 	if !fsutil.IsDir(gathered) {
 		return newest, nil
 	}

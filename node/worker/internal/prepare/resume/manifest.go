@@ -153,7 +153,8 @@ func sealInputs(_ context.Context, o hook.Request, res *start) error {
 			if f.Link && f.Unchanged(info.Size(), info.ModTime()) { // not a dataset's
 				f.Target = run.readlink(name)
 			}
-			res.inputs.Files[name], newest = f, max(newest, f.Changed)
+			res.inputs.Files[name] = f
+			newest = max(newest, f.Changed)
 		}
 		if err := run.writeInputs(res.inputs); err != nil {
 			return err

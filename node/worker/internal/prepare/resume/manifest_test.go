@@ -30,7 +30,8 @@ type prepared struct {
 // prepareRun starts an attempt with the given deletions and inherited files.
 func prepareRun(t *testing.T, deleted []string, inherited ...string) *prepared {
 	t.Helper()
-	r, dir := &prepared{p: New(nil, nil, nil, code.New(nil, nil, t.TempDir(), ""))}, t.TempDir()
+	r := &prepared{p: New(nil, nil, nil, code.New(nil, nil, t.TempDir(), ""))}
+	dir := t.TempDir()
 	r.o = hook.Request{Attempt: fsm.Attempt{Number: 2}, Spec: fsm.Spec{Code: "d1"}, Place: hook.Placement{Real: dir}}
 	for _, tree := range []string{r.p.code.Unpacked("d1"), filepath.Join(dir, layout.CodeDir)} {
 		for _, name := range []string{"train.py", "conf/a.yaml", "pkg/__init__.py"} {
@@ -108,7 +109,8 @@ func TestCleanupRemovesOnlyUnchangedInputs(t *testing.T) {
 }
 
 func TestCleanupFollowsNoLinkOutOfTheRun(t *testing.T) {
-	r, other := prepareRun(t, nil), filepath.Join(t.TempDir(), "other")
+	r := prepareRun(t, nil)
+	other := filepath.Join(t.TempDir(), "other")
 	must(t, errors.Join(os.Rename(filepath.Join(r.Name(), layout.CodeDir), other), r.Symlink(other, layout.CodeDir)))
 	must(t, r.removeSupplied(r.manifest(), runs.FromSubmission))
 	_, err := os.Stat(filepath.Join(other, "conf/a.yaml"))

@@ -40,7 +40,8 @@ func (h *Hook) resume(ctx context.Context, o hook.Request, res *start) error {
 	err := o.WhileWanted(ctx, h.Replica, func(ctx context.Context) error {
 		at, from, err := h.fetchNewest(ctx, o, job.Dir, res)
 		if at != "" {
-			res.Resumed, res.resumeCopy = from, path.Join(layout.ResumeDir, filepath.Base(at))
+			res.Resumed = from
+			res.resumeCopy = path.Join(layout.ResumeDir, filepath.Base(at))
 			res.added.Set("CVLAB_RESUME_FROM", at)
 		}
 		return err
@@ -82,7 +83,8 @@ func (h *Hook) fetchNewest(ctx context.Context, o hook.Request, dir string, res 
 			}
 			continue
 		}
-		res.Anew, res.unusable = message.Message{}, false
+		res.Anew = message.Message{}
+		res.unusable = false
 		return filepath.Join(into, path.Base(k.Path)), &fsm.Resumed{Token: k.Token, Seq: k.Seq}, nil
 	}
 	if must != nil {

@@ -82,7 +82,8 @@ func (h *Hook) searchOf(o hook.Request, period resume.Period, res *start) resume
 
 // Mentioned returns the paths that the command, code and output of a launched attempt name.
 func (h *Hook) Mentioned(ctx context.Context, a *fsm.Attempt, user *account.Account, home string) (paths []string) {
-	v, dir := h.Replica.View(), h.Dirs.RunDir(a.Experiment, a.Number)
+	v := h.Replica.View()
+	dir := h.Dirs.RunDir(a.Experiment, a.Number)
 	e := v.Experiment(a.Experiment)
 	o := hook.Request{Experiment: *e, Spec: *v.Spec(e), Place: hook.Placement{Real: dir}}
 	o.Job = executor.Job{Dir: dir, Argv: o.Spec.Command, Env: append(hook.EnvList(o.OwnVariables()), "HOME="+home)}

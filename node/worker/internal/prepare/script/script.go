@@ -116,7 +116,8 @@ func runWindowsScript(job executor.Job, files *scriptFiles) []string {
 	}
 	if at == 0 {
 		interpreter := InterpreterOf(text)
-		argv, at = slices.Concat(interpreter, argv), len(interpreter)
+		argv = slices.Concat(interpreter, argv)
+		at = len(interpreter)
 	}
 	// Other interpreters accept both line endings.
 	if slices.ContainsFunc(argv[:at], hook.IsShell) {

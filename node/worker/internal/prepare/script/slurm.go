@@ -57,7 +57,8 @@ func (h *Hook) addSlurm(o hook.Request, meeting *hook.Rendezvous, res *hook.Resu
 	if err != nil {
 		return err
 	}
-	given, env := hook.EnvMap(o.Job.Env), map[string]string{}
+	given := hook.EnvMap(o.Job.Env)
+	env := map[string]string{}
 	for name := range given {
 		// A program that finds RANK would ignore SLURM_PROCID.
 		misleads := strings.HasPrefix(name, "SLURM_") || slices.Contains([]string{"RANK", "LOCAL_RANK", "WORLD_SIZE"}, name)
@@ -70,7 +71,8 @@ func (h *Hook) addSlurm(o hook.Request, meeting *hook.Rendezvous, res *hook.Resu
 			env[name] = value
 		}
 	}
-	env["CVLAB_SLURM_DIR"], env["SLURM_JOB_USER"] = files.dir, cmp.Or(given["USER"], o.Experiment.User)
+	env["CVLAB_SLURM_DIR"] = files.dir
+	env["SLURM_JOB_USER"] = cmp.Or(given["USER"], o.Experiment.User)
 	if len(a.hosts) > 1 {
 		env["CVLAB_SLURM_PORT"] = strconv.Itoa(meeting.Port)
 		files.add("bin/hostname", hostnameScript)
@@ -110,7 +112,8 @@ func allocationOf(v fsm.View, o hook.Request, meeting *hook.Rendezvous) (a alloc
 		}
 	}
 	if len(o.Attempt.Gang) > 0 {
-		a.hosts, a.rank = nil, meeting.Rank
+		a.hosts = nil
+		a.rank = meeting.Rank
 	}
 	for _, part := range o.Attempt.Gang {
 		n := v.Node(part.Node)
@@ -130,7 +133,8 @@ func allocationOf(v fsm.View, o hook.Request, meeting *hook.Rendezvous) (a alloc
 // variables returns the variables that Slurm sets for a batch script. As in Slurm, those for tasks
 // exist only if the script specifies tasks: Lightning starts its own processes otherwise.
 func (a allocation) variables() map[string]string {
-	nodes, list := len(a.hosts), strings.Join(a.hosts, ",")
+	nodes := len(a.hosts)
+	list := strings.Join(a.hosts, ",")
 	env := map[string]string{
 		"SLURM_JOB_NAME": a.name, "SLURM_CLUSTER_NAME": "cvlab", "SLURM_JOB_PARTITION": "cvlab",
 		"SLURM_JOB_NODELIST": list, "SLURM_NODELIST": list, "SLURMD_NODENAME": a.hosts[0], "SLURM_LAUNCH_NODE_IPADDR": a.hosts[0],

@@ -63,7 +63,8 @@ func (h *Hook) editorMounts(ctx context.Context, o hook.Request, home string) (l
 func (h *Hook) leaseEditorDir(o hook.Request) (string, error) {
 	h.leasing.Lock()
 	defer h.leasing.Unlock()
-	own, kind := layout.RealPath(h.Dirs.OwnDir(o.Person.UID)), "batch"
+	own := layout.RealPath(h.Dirs.OwnDir(o.Person.UID))
+	kind := "batch"
 	if o.Spec.Interactive {
 		kind = "interactive"
 	}

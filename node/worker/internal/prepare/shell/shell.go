@@ -50,7 +50,8 @@ func (*Hook) Name() string { return "shell" }
 
 // Prestart implements hook.Prestarter.
 func (h *Hook) Prestart(ctx context.Context, o hook.Request) (hook.Result, error) {
-	dir, env := o.StateDir, hook.EnvMap(o.Job.Env)
+	dir := o.StateDir
+	env := hook.EnvMap(o.Job.Env)
 	// A submission from inside another run may carry that run's directories.
 	maps.DeleteFunc(env, func(_, value string) bool { return ofAnotherRun().MatchString(value) })
 	if err := writeStartup(dir, env); err != nil {
@@ -73,8 +74,10 @@ func (h *Hook) Prestart(ctx context.Context, o hook.Request) (hook.Result, error
 	}}
 	res.Declare(places.Temporary, sockets)
 	if !o.InContainer() { // an image may rely on its profile to activate its environment
-		res.Env["CVLAB_BASH_ENV"], res.Env["BASH_ENV"] = env["BASH_ENV"], filepath.Join(dir, "bashenv")
-		res.Env["CVLAB_ZDOTDIR"], res.Env["ZDOTDIR"] = env["ZDOTDIR"], dir
+		res.Env["CVLAB_BASH_ENV"] = env["BASH_ENV"]
+		res.Env["BASH_ENV"] = filepath.Join(dir, "bashenv")
+		res.Env["CVLAB_ZDOTDIR"] = env["ZDOTDIR"]
+		res.Env["ZDOTDIR"] = dir
 		res.Mounts = h.editorMounts(ctx, o, env["HOME"])
 		for _, m := range res.Mounts {
 			res.Declare(places.Temporary, m.Source)

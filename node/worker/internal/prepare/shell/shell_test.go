@@ -66,7 +66,10 @@ func prepared(t *testing.T, rc string) executor.Job {
 func inSession(t *testing.T, job executor.Job, command, input string) string {
 	t.Helper()
 	c := exec.Command("sh", hook.EnvMap(job.Env)["CVLAB_SHELL_DIR"]+"/session", "sh", "-c", command)
-	c.Env, c.Dir, c.Stdin, c.SysProcAttr = job.Env, job.Dir, strings.NewReader(input+"\n"), &syscall.SysProcAttr{Setsid: true}
+	c.Env = job.Env
+	c.Dir = job.Dir
+	c.Stdin = strings.NewReader(input + "\n")
+	c.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	out, err := c.CombinedOutput()
 	if err != nil {
 		t.Fatalf("%s: %v: %s", command, err, out)
@@ -114,7 +117,8 @@ func TestEachRunHasItsOwnTmux(t *testing.T) {
 
 func TestEditorDirectoriesAreExclusiveAndReused(t *testing.T) {
 	needs.Root(t)
-	home, h := t.TempDir(), &Hook{Node: &hook.Node{Dirs: layout.New(t.TempDir() + "/runs")}}
+	home := t.TempDir()
+	h := &Hook{Node: &hook.Node{Dirs: layout.New(t.TempDir() + "/runs")}}
 	if err := os.MkdirAll(h.Dirs.OwnDir(0), 0o700); err != nil {
 		t.Fatal(err)
 	}
