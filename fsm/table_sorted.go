@@ -41,50 +41,76 @@ type edit struct{ _ byte } // not empty: each has an address of its own
 // pageDegree is half of how many entries a page of the tree has room for.
 const pageDegree = 16
 
-// newSorted returns a map that stores its values as interfaces. All maps with the same key type
-// then share one instantiation of the B-tree, each of which takes a second to compile.
+// Each type of entry needs its own instantiation of the B-tree, which takes most of a second to
+// compile. The constructors below trade the speed of a map against that.
+
+// newSorted returns a map that stores its values as interfaces, and so shares its instantiation with
+// all maps of the same key type.
 func newSorted[K, V any](order func(a, b K) int) sorted[K, V] {
-	l := &layout[K, V, any]{
-		pack:   func(v V) any { return v },
-		unpack: func(s any) V { v, _ := s.(V); return v }, // s is nil for a missing key
+	l := &layout[K, V, K, any]{
+		less:   func(a, b entry[K, any]) bool { return order(a.key, b.key) < 0 },
+		pack:   func(k K, v V) entry[K, any] { return entry[K, any]{k, v} },
+		unpack: unboxed[V],
 		visit: func(yield func(K, V) bool) func(entry[K, any]) bool {
 			return func(e entry[K, any]) bool { return yield(e.key, e.value.(V)) }
 		},
 	}
-	return l.newMap(order)
+	return l.newMap()
+}
+
+// newBoxedSorted returns a map that also stores its keys as interfaces, and so shares one
+// instantiation with all others. A lookup allocates, so it is for maps that no scheduler pass reads
+// for each experiment.
+func newBoxedSorted[K, V any](order func(a, b K) int) sorted[K, V] {
+	l := &layout[K, V, any, any]{
+		less:   func(a, b entry[any, any]) bool { return order(a.key.(K), b.key.(K)) < 0 },
+		pack:   func(k K, v V) entry[any, any] { return entry[any, any]{k, v} },
+		unpack: unboxed[V],
+		visit: func(yield func(K, V) bool) func(entry[any, any]) bool {
+			return func(e entry[any, any]) bool { return yield(e.key.(K), e.value.(V)) }
+		},
+	}
+	return l.newMap()
 }
 
 // newInlineSorted returns a map that stores its values in its pages, for the indexes that every
 // scheduler pass scans.
 func newInlineSorted[K, V any](order func(a, b K) int) sorted[K, V] {
-	same := func(v V) V { return v }
-	l := &layout[K, V, V]{
-		pack:   same,
-		unpack: same,
+	l := &layout[K, V, K, V]{
+		less:   func(a, b entry[K, V]) bool { return order(a.key, b.key) < 0 },
+		pack:   func(k K, v V) entry[K, V] { return entry[K, V]{k, v} },
+		unpack: func(v V) V { return v },
 		visit: func(yield func(K, V) bool) func(entry[K, V]) bool {
 			return func(e entry[K, V]) bool { return yield(e.key, e.value) }
 		},
 	}
-	return l.newMap(order)
+	return l.newMap()
 }
 
-// layout converts between a map's values and the type S that its B-tree stores.
-type layout[K, V, S any] struct {
-	pack   func(V) S
-	unpack func(S) V
-	visit  func(yield func(K, V) bool) func(entry[K, S]) bool
+// unboxed returns the value in an interface, or the zero value for the nil of a missing key.
+func unboxed[V any](stored any) V {
+	v, _ := stored.(V)
+	return v
 }
 
-func (l *layout[K, V, S]) newMap(order func(a, b K) int) sorted[K, V] {
-	less := func(a, b entry[K, S]) bool { return order(a.key, b.key) < 0 }
-	tree := btree.NewBTreeGOptions(less, btree.Options{NoLocks: true, Degree: pageDegree})
+// layout converts between a map's keys and values and the types SK and SV that its B-tree stores.
+type layout[K, V, SK, SV any] struct {
+	less   func(a, b entry[SK, SV]) bool
+	pack   func(K, V) entry[SK, SV]
+	unpack func(SV) V
+	visit  func(yield func(K, V) bool) func(entry[SK, SV]) bool
+}
+
+func (l *layout[K, V, SK, SV]) newMap() sorted[K, V] {
+	tree := btree.NewBTreeGOptions(l.less, btree.Options{NoLocks: true, Degree: pageDegree})
 	return sorted[K, V]{l.bind(tree, nil)}
 }
 
-func (l *layout[K, V, S]) bind(tree *btree.BTreeG[entry[K, S]], owner *edit) *sortedTree[K, V] {
+func (l *layout[K, V, SK, SV]) bind(tree *btree.BTreeG[entry[SK, SV]], owner *edit) *sortedTree[K, V] {
+	var none V
 	return &sortedTree[K, V]{
 		get: func(k K) V {
-			found, _ := tree.Get(entry[K, S]{key: k})
+			found, _ := tree.Get(l.pack(k, none))
 			return l.unpack(found.value)
 		},
 		first: func() V {
@@ -95,14 +121,14 @@ func (l *layout[K, V, S]) bind(tree *btree.BTreeG[entry[K, S]], owner *edit) *so
 			return func(yield func(K, V) bool) { tree.Scan(l.visit(yield)) }
 		},
 		from: func(k K) iter.Seq2[K, V] {
-			return func(yield func(K, V) bool) { tree.Ascend(entry[K, S]{key: k}, l.visit(yield)) }
+			return func(yield func(K, V) bool) { tree.Ascend(l.pack(k, none), l.visit(yield)) }
 		},
 		down: func(k K) iter.Seq2[K, V] {
-			return func(yield func(K, V) bool) { tree.Descend(entry[K, S]{key: k}, l.visit(yield)) }
+			return func(yield func(K, V) bool) { tree.Descend(l.pack(k, none), l.visit(yield)) }
 		},
 		owner:  owner,
-		store:  func(k K, v V) { tree.Set(entry[K, S]{k, l.pack(v)}) },
-		delete: func(k K) { tree.Delete(entry[K, S]{key: k}) },
+		store:  func(k K, v V) { tree.Set(l.pack(k, v)) },
+		delete: func(k K) { tree.Delete(l.pack(k, none)) },
 		clone:  func(owner *edit) *sortedTree[K, V] { return l.bind(tree.Copy(), owner) },
 	}
 }

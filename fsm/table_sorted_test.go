@@ -16,10 +16,10 @@ func TestSortedIsAMap(t *testing.T) {
 			m    sorted[int, *int]
 			want map[int]*int
 		}
-		create := newSorted[int, *int]
-		if rapid.Bool().Draw(t, "inline") {
-			create = newInlineSorted[int, *int]
+		constructors := []func(func(a, b int) int) sorted[int, *int]{
+			newSorted[int, *int], newBoxedSorted[int, *int], newInlineSorted[int, *int],
 		}
+		create := constructors[rapid.IntRange(0, len(constructors)-1).Draw(t, "constructor")]
 		m, want, e := create(cmp.Compare[int]), map[int]*int{}, new(edit)
 		var kept []moment
 		space := rapid.SampledFrom([]int{10, 300, 20_000}).Draw(t, "space")
