@@ -138,11 +138,11 @@ func (m *Member) enter(ctx context.Context) error {
 // resume resumes the membership from the phase recorded in cluster.json.
 func (m *Member) resume(ctx context.Context, f membership.ClusterFile) error {
 	m.location.Settle(ctx, membership.MeshAddresses(f.Peers), f.Mesh)
-	have, err := raftlog.Exists(consensus.Dir(m.o.Dir))
+	hasLog, err := raftlog.Exists(consensus.Dir(m.o.Dir))
 	if err != nil {
 		return fmt.Errorf("check for the consensus log: %w", err)
 	}
-	if f.Phase == membership.PhaseMember && !have {
+	if f.Phase == membership.PhaseMember && !hasLog {
 		return advised(raftlog.Damage(filepath.Join(consensus.Dir(m.o.Dir), "raft.db"), "", errors.New("it is missing")), f, m.id)
 	}
 	return m.duplicates.checkDuplicate(ctx, f)
@@ -253,8 +253,8 @@ const loopsLimit = 20 * time.Second
 // may be writing to a hung disk.
 func (m *Member) waitFor(loops context.Context, group *errgroup.Group) error {
 	ended := make(chan error, 1)
-	var left sync.WaitGroup
-	left.Go(func() { ended <- group.Wait() })
+	var waiting sync.WaitGroup
+	waiting.Go(func() { ended <- group.Wait() })
 	select {
 	case err := <-ended:
 		return err
@@ -336,8 +336,8 @@ func (m *Member) servePeers(protocol string, handle func(context.Context, net.Co
 			}
 			handlers.Go(func() {
 				defer conn.Close()
-				cut := context.AfterFunc(ctx, func() { conn.Close() })
-				defer cut()
+				stopClosing := context.AfterFunc(ctx, func() { conn.Close() })
+				defer stopClosing()
 				handle(ctx, conn)
 			})
 		}

@@ -184,7 +184,7 @@ func readVersion(line []byte) error {
 	if err := json.Unmarshal(line, &m); err != nil {
 		return nil // decoding the record reports the error
 	}
-	return supported(m.Record.Version)
+	return checkSupported(m.Record.Version)
 }
 
 // readLine appends the next line to b, including its newline.

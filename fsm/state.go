@@ -138,8 +138,8 @@ func (t *tx) runWith(e Entry, digest []byte) Result {
 	if c, founds := e.Command.(*Found); founds {
 		version = max(Oldest, c.Version) // that of the cluster which begins with it
 	}
-	if version < Newest && needs(e.Command) > version {
-		return t.stamp(refuse(Conflict, message.New("state.version_too_low", "needed", needs(e.Command), "now", t.meta.version())))
+	if version < Newest && requiredVersion(e.Command) > version {
+		return t.stamp(refuse(Conflict, message.New("state.version_too_low", "needed", requiredVersion(e.Command), "now", t.meta.version())))
 	}
 	if _, grouped := e.Command.(*Group); grouped || e.Key == "" { // in a group, each submission has its own key
 		return t.stamp(e.Command.apply(t))

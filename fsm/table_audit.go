@@ -9,21 +9,22 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// Audited is one line of who did what. The machinery's own work is none: an experiment's attempts tell it.
+// Audited is one line of the audit log, which records what users have done. The work of the
+// scheduler and the workers is recorded in the attempts instead.
 type Audited struct {
 	Index uint64 `json:"index"`
 	// Position counts the lines of one entry from 0; a Group has several.
 	Position int       `json:"position,omitempty"`
 	At       time.Time `json:"at"`
 	By       string    `json:"by"`
-	// Experiment is the one whose program did it in the name of By, 0 for none.
+	// Experiment is the experiment whose program acted on behalf of By, or 0.
 	Experiment uint64 `json:"experiment,omitempty"`
-	// Assistant is the coding assistant through which By did it, "" for none.
+	// Assistant is the coding assistant through which By acted, or "".
 	Assistant string          `json:"assistant,omitempty"`
 	Kind      string          `json:"kind"` // of the command
 	Sentence  message.Message `json:"sentence"`
-	// Refused says that it changed nothing. Refused reports are remembered by each replica by itself, since a refusal leaves
-	// no trace in the state; a new replica does not know of earlier ones.
+	// Refused marks a report that changed nothing. A refusal leaves no trace in the state, so each
+	// replica remembers its own, and a new replica knows no earlier ones.
 	Refused bool `json:"refused,omitempty"`
 }
 
@@ -37,15 +38,15 @@ func (a auditKey) compare(b auditKey) int {
 	return cmp.Or(cmp.Compare(a.index, b.index), cmp.Compare(a.position, b.position))
 }
 
-// How many lines are kept.
+// The numbers of lines that are retained.
 const (
 	maxAudited  = 5000
 	maxRefusals = 200
 )
 
-// audit notes what a person has done, and forgets the oldest line.
+// audit adds the line for a user's command, and drops the oldest one if the log is full.
 func (t *tx) audit(e Entry, r Result, position int) {
-	sentence := t.deed(e.Command, r)
+	sentence := t.describeCommand(e.Command, r)
 	if c, is := e.Command.(*RecordAccess); is {
 		sentence = t.describeAccess(e, c)
 	}
@@ -60,8 +61,8 @@ func (t *tx) audit(e Entry, r Result, position int) {
 	}
 }
 
-// deed says what a command has done, for people; nothing for the machinery's.
-func (t *tx) deed(c Command, r Result) message.Message {
+// describeCommand returns the audit message of a command, or zero for one that is not audited.
+func (t *tx) describeCommand(c Command, r Result) message.Message {
 	switch c := c.(type) {
 	case *Submit:
 		return message.New("state.audit_submit", "experiments", numbers(r.Experiments), "project", t.view().Experiment(r.Experiments[0]).Project)
@@ -85,7 +86,7 @@ func (t *tx) deed(c Command, r Result) message.Message {
 		}
 		return retried
 	case *Annotate:
-		return t.annotated(c, r)
+		return t.describeAnnotation(c, r)
 	case *Move:
 		if r.Behind == 0 {
 			return message.New("state.audit_move_back", "experiments", numbers(r.Experiments))
@@ -120,10 +121,11 @@ func (t *tx) deed(c Command, r Result) message.Message {
 	case *SetKeep:
 		return message.New("state.audit_keep", "keep", string(cmp.Or(c.Keep, KeepForever)))
 	}
-	return t.memberDeed(c, r)
+	return t.describeMembership(c, r)
 }
 
-func (t *tx) memberDeed(c Command, r Result) message.Message {
+// describeMembership is describeCommand for the commands about machines, users and tokens.
+func (t *tx) describeMembership(c Command, r Result) message.Message {
 	switch c := c.(type) {
 	case *Admit:
 		return message.New("state.audit_join", "node", r.Node)
@@ -217,7 +219,7 @@ func (c *Annotate) fields() []message.Word {
 	return words
 }
 
-// numbers names a few experiments, and a row of them by its ends.
+// numbers names experiments by their IDs. It shortens a range and a long list.
 func numbers(ids []uint64) message.Message {
 	const few = 5
 	n := len(ids)
@@ -233,13 +235,13 @@ func numbers(ids []uint64) message.Message {
 	return message.New("state.experiments", "experiments", ids)
 }
 
-// noteRefusal remembers a report that was refused: who tried, and why it was not taken. One that comes again and again is one
+// noteRefusal records who sent a refused report, and why it was refused. Repetitions share one
 // line.
 func (t *tx) noteRefusal(e Entry, r Result) {
 	switch e.Command.(type) {
 	case *Start, *Finish, *Publish, *Measure, *Adopt:
 	default:
-		return // a person was told
+		return // a user sees the refusal in the response
 	}
 	line := &Audited{Index: t.index, At: t.now, By: e.By, Kind: e.Command.Kind(), Sentence: r.Message, Refused: true}
 	lines := slices.Collect(values(t.refusals.all()))
@@ -253,7 +255,7 @@ func (t *tx) noteRefusal(e Entry, r Result) {
 	setRow(t.edit, &t.refusals, line.Index, line)
 }
 
-// Audit walks who did what before a log index (0: all), newest first.
+// Audit yields the lines before a log index, newest first. An index of 0 selects all.
 func (v View) Audit(before uint64) iter.Seq[*Audited] {
 	if before == 0 {
 		before = ^uint64(0)
@@ -279,8 +281,8 @@ func (v View) Audit(before uint64) iter.Seq[*Audited] {
 	}
 }
 
-// annotated describes the changes of an Annotate for the audit log.
-func (t *tx) annotated(c *Annotate, r Result) message.Message {
+// describeAnnotation describes the changes of an Annotate for the audit log.
+func (t *tx) describeAnnotation(c *Annotate, r Result) message.Message {
 	fields := c.fields()
 	if c.Project != "" {
 		moved := message.New("project.audit_move", "experiments", numbers(r.Experiments), "project", c.Project)
@@ -289,7 +291,7 @@ func (t *tx) annotated(c *Annotate, r Result) message.Message {
 		}
 		others := *c
 		others.Project = ""
-		return message.All([]message.Message{t.annotated(&others, r), moved})
+		return message.All([]message.Message{t.describeAnnotation(&others, r), moved})
 	}
 	if c.TimeLimit != nil {
 		if len(fields) == 0 {
@@ -297,7 +299,7 @@ func (t *tx) annotated(c *Annotate, r Result) message.Message {
 		}
 		others := *c
 		others.TimeLimit = nil
-		return message.All([]message.Message{t.annotated(&others, r), describeLimit(*c.TimeLimit, r)})
+		return message.All([]message.Message{t.describeAnnotation(&others, r), describeLimit(*c.TimeLimit, r)})
 	}
 	if c.Priority != nil && len(fields) == 1 && t.meta.version() >= Version8 {
 		return message.New("state.audit_priority", "experiments", numbers(r.Experiments), "priority", message.Word(c.Priority.String()))

@@ -127,14 +127,14 @@ type Raise struct {
 func (*Raise) Kind() string { return "raise" }
 
 func (c *Raise) apply(t *tx) Result {
-	now := t.meta.version()
-	if c.Version == now {
+	current := t.meta.version()
+	if c.Version == current {
 		return ok() // a duplicate
 	}
-	if c.Version < now || (c.Version > now+1 && c.Version < Version17) {
-		return refuse(Conflict, message.New("state.version_not_next", "now", now, "version", c.Version))
+	if c.Version < current || (c.Version > current+1 && c.Version < Version17) {
+		return refuse(Conflict, message.New("state.version_not_next", "now", current, "version", c.Version))
 	}
-	for next := now + 1; next <= c.Version; next++ {
+	for next := current + 1; next <= c.Version; next++ {
 		t.edit = new(edit) // a migration iterates over tables that its own writes must not change
 		switch next {
 		case Version6:
@@ -161,8 +161,8 @@ func (m *meta) version() int { return max(Oldest, m.Version) }
 // Version returns the cluster's state version.
 func (v View) Version() int { return v.meta.version() }
 
-// supported returns an error for a state version that this binary does not know.
-func supported(version int) error {
+// checkSupported returns an error for a state version that this binary does not know.
+func checkSupported(version int) error {
 	if version > Newest {
 		return fmt.Errorf("%w (state version %d, this binary supports up to %d)", ErrNewerState, version, Newest)
 	}
@@ -172,37 +172,37 @@ func supported(version int) error {
 	return nil
 }
 
-// checkVersion returns an error if a command moves the state from version now to one that this
-// binary does not know.
-func checkVersion(c Command, now int) error {
+// checkVersion returns an error if a command moves the state from the current version to one that
+// this binary does not know.
+func checkVersion(c Command, current int) error {
 	switch c := c.(type) {
 	case *Raise:
-		if c.Version > now {
-			return supported(c.Version)
+		if c.Version > current {
+			return checkSupported(c.Version)
 		}
 	case *Found:
-		return supported(c.Version)
+		return checkSupported(c.Version)
 	}
 	return nil
 }
 
-// needs returns the first state version in which a command may be proposed: that of its kind, or of
-// the newest field that is set. Such a field has the tag since:"VERSION".
-func needs(c Command) int {
-	return max(commandKinds()[c.Kind()].since, needsOf(reflect.ValueOf(c)))
+// requiredVersion returns the first state version in which a command may be proposed: that of its
+// kind, or of the newest field that is set. Such a field has the tag since:"VERSION".
+func requiredVersion(c Command) int {
+	return max(commandKinds()[c.Kind()].since, versionOfFields(reflect.ValueOf(c)))
 }
 
-func needsOf(v reflect.Value) int {
+func versionOfFields(v reflect.Value) int {
 	version := Oldest
 	switch v.Kind() {
 	case reflect.Pointer:
 		if !v.IsNil() {
-			return needsOf(v.Elem())
+			return versionOfFields(v.Elem())
 		}
 	case reflect.Slice:
 		if k := v.Type().Elem().Kind(); k == reflect.Struct || k == reflect.Pointer {
 			for i := range v.Len() {
-				version = max(version, needsOf(v.Index(i)))
+				version = max(version, versionOfFields(v.Index(i)))
 			}
 		}
 	case reflect.Struct:
@@ -214,7 +214,7 @@ func needsOf(v reflect.Value) int {
 			if since, err := strconv.Atoi(f.Tag.Get("since")); err == nil {
 				version = max(version, since)
 			}
-			version = max(version, needsOf(v.Field(i)))
+			version = max(version, versionOfFields(v.Field(i)))
 		}
 	}
 	return version
@@ -229,7 +229,7 @@ func Fit(c Command, version int) (Command, error) {
 	if finish, is := c.(*Finish); is {
 		c = finish.in(version)
 	}
-	if n := needs(c); n > version {
+	if n := requiredVersion(c); n > version {
 		return nil, fmt.Errorf("%w (%s needs state version %d, the cluster has %d)", ErrNotYet, c.Kind(), n, version)
 	}
 	if version >= Version2 {

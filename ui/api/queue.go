@@ -84,8 +84,8 @@ type Queue struct {
 // Patch changes the editable fields of an experiment. Nil fields are unchanged.
 type Patch struct {
 	Priority *string `json:"priority,omitempty"`
-	// Order accompanies a Priority that the experiments had before, and restores their positions in
-	// it. It holds the previous order of each experiment.
+	// Order undoes a change of Priority: it holds the previous order of each experiment, and
+	// restores their positions.
 	Order *[]int64  `json:"order,omitempty"`
 	Name  *string   `json:"name,omitempty"`
 	Tags  *[]string `json:"tags,omitempty"`

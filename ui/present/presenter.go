@@ -198,8 +198,8 @@ func NotPlanned() message.Message { return message.New("api.not_planned") }
 
 // Detail returns an experiment with all its details.
 func (s *Presenter) Detail(e *fsm.Experiment) api.Detail {
-	asked := s.Spec(e)
-	d := api.Detail{Experiment: s.Experiment(e), WorkDir: e.WorkDir, Like: asked.Like, Tail: tailOf(e, asked), Config: asked.Config, Spec: Spec(asked), Attempts: []api.Attempt{}, Checkpoints: s.Checkpoints(e.ID)}
+	shownSpec := s.Spec(e)
+	d := api.Detail{Experiment: s.Experiment(e), WorkDir: e.WorkDir, Like: shownSpec.Like, Tail: tailOf(e, shownSpec), Config: shownSpec.Config, Spec: Spec(shownSpec), Attempts: []api.Attempt{}, Checkpoints: s.Checkpoints(e.ID)}
 	d.Resumable = s.resumable(e)
 	d.NewerDatasets = s.newerDatasets(e)
 	d.IfInterrupted = s.ifInterrupted(e)
@@ -208,14 +208,14 @@ func (s *Presenter) Detail(e *fsm.Experiment) api.Detail {
 	if e.Data != nil {
 		d.DataHistory = d.Codes.SayAll("data_history", e.Data.History)
 	}
-	if asked.Rerun > 0 {
-		d.RerunOf = &asked.Rerun
+	if shownSpec.Rerun > 0 {
+		d.RerunOf = &shownSpec.Rerun
 	}
-	happened(&d, e.CreatedAt, message.New("api.submitted_by", "user", e.User))
+	addMoment(&d, e.CreatedAt, message.New("api.submitted_by", "user", e.User))
 	for a := range s.View.Attempts(e.ID) {
 		d.Attempts = append(d.Attempts, s.attempt(a))
 		nodes := s.nodesOf(a)
-		happened(&d, a.AssignedAt, message.New("api.moment_assigned", "attempt", a.Number, "nodes", nodes))
+		addMoment(&d, a.AssignedAt, message.New("api.moment_assigned", "attempt", a.Number, "nodes", nodes))
 		started := message.New("api.moment_started", "attempt", a.Number, "nodes", nodes)
 		if from := s.resumed(a.Resumed); from != nil {
 			started = message.New("api.moment_resumed", "attempt", a.Number, "nodes", nodes, "checkpoint", from.Seq, "from_attempt", from.Attempt)
@@ -223,27 +223,27 @@ func (s *Presenter) Detail(e *fsm.Experiment) api.Detail {
 		if origin := s.Origin(a); !origin.IsZero() {
 			started = message.All([]message.Message{started, origin})
 		}
-		happened(&d, a.StartedAt, started)
+		addMoment(&d, a.StartedAt, started)
 		for _, p := range s.parts(a) {
 			if p.EndedAt != nil && !a.StartedAt.IsZero() {
-				happened(&d, *p.EndedAt, message.New("api.moment_rank_ended", "attempt", a.Number, "node", p.Node, "rank", p.Rank, "class", message.Word(p.Class)))
+				addMoment(&d, *p.EndedAt, message.New("api.moment_rank_ended", "attempt", a.Number, "node", p.Node, "rank", p.Rank, "class", message.Word(p.Class)))
 			}
 		}
-		happened(&d, a.EndedAt, message.New("api.moment_ended", "attempt", a.Number, "class", message.Word(a.Class)))
+		addMoment(&d, a.EndedAt, message.New("api.moment_ended", "attempt", a.Number, "class", message.Word(a.Class)))
 	}
-	happened(&d, e.EndedAt, StatusMessage(e.Status))
+	addMoment(&d, e.EndedAt, StatusMessage(e.Status))
 	if deleted := e.CheckpointsDeleted; deleted != nil {
-		happened(&d, deleted.At, message.New("files.checkpoints_deleted", "user", deleted.By))
+		addMoment(&d, deleted.At, message.New("files.checkpoints_deleted", "user", deleted.By))
 	}
 	if e.FilesDeleted != nil {
-		happened(&d, e.FilesDeleted.At, FilesDeleted(e))
+		addMoment(&d, e.FilesDeleted.At, FilesDeleted(e))
 	}
 	return d
 }
 
-// happened adds an event to the timeline. It skips a zero time, which means that the event has not
+// addMoment adds an event to the timeline. It skips a zero time, which means that the event has not
 // occurred.
-func happened(d *api.Detail, at time.Time, what message.Message) {
+func addMoment(d *api.Detail, at time.Time, what message.Message) {
 	if at.IsZero() {
 		return
 	}

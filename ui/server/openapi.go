@@ -27,7 +27,7 @@ func describe(table []route, version string) ([]byte, error) {
 			Method: row.method, Path: row.path, Summary: row.summary, Role: row.role,
 			Stream: row.stream, In: row.in, Out: row.out,
 		}
-		for _, name := range row.taken() {
+		for _, name := range row.accepted() {
 			p := parameterOf(row, name)
 			routes[i].Query = append(routes[i].Query, openapi.Parameter{
 				Name: name, Kind: p.kind, About: p.about, Enum: p.enum, Many: p.many,

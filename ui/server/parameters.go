@@ -143,16 +143,16 @@ func parameterOf(row route, name string) parameter {
 	return all[name]
 }
 
-// taken returns the parameters that a route accepts, including those common to all reads.
-func (row route) taken() []string {
+// accepted returns the parameters that a route accepts, including those common to all reads.
+func (row route) accepted() []string {
 	if row.method != http.MethodGet {
 		return row.query
 	}
-	taken := append(slices.Clone(row.query), "consistent")
+	accepted := append(slices.Clone(row.query), "consistent")
 	if row.waits != nil {
-		taken = append(taken, "index", "wait")
+		accepted = append(accepted, "index", "wait")
 	}
-	return taken
+	return accepted
 }
 
 // checkQuery rejects parameters that would be ignored. A misspelled filter would match everything,
@@ -166,10 +166,10 @@ func checkQuery(row route, r *http.Request) error {
 	if err != nil {
 		return api.NewError(http.StatusBadRequest, message.New("api.query_unreadable"), message.New("api.encode_query"))
 	}
-	taken := row.taken()
+	accepted := row.accepted()
 	for name, values := range query {
-		if !slices.Contains(taken, name) {
-			return api.NewError(http.StatusBadRequest, message.New("api.parameter_unknown", "parameter", message.Clip(name, 50)), meant(name, taken))
+		if !slices.Contains(accepted, name) {
+			return api.NewError(http.StatusBadRequest, message.New("api.parameter_unknown", "parameter", message.Clip(name, 50)), suggestParameter(name, accepted))
 		}
 		p := parameterOf(row, name)
 		if len(values) > 1 && !p.many {
@@ -182,23 +182,23 @@ func checkQuery(row route, r *http.Request) error {
 	return nil
 }
 
-// meant returns a hint with the parameter that was probably intended, or else with all valid ones.
-func meant(name string, taken []string) message.Message {
-	near := elsewhere(strings.ToLower(name))
-	if !slices.Contains(taken, near) {
-		near = spec.Nearest(name, taken)
+// suggestParameter returns a hint with the parameter that was probably intended, or else with all valid ones.
+func suggestParameter(name string, accepted []string) message.Message {
+	near := ownName(strings.ToLower(name))
+	if !slices.Contains(accepted, near) {
+		near = spec.Nearest(name, accepted)
 	}
 	switch {
 	case near != "":
 		return message.New("api.parameter_meant", "parameter", near)
-	case len(taken) > 0:
-		return message.New("api.parameters", "parameters", strings.Join(slices.Sorted(slices.Values(taken)), ", "))
+	case len(accepted) > 0:
+		return message.New("api.parameters", "parameters", strings.Join(slices.Sorted(slices.Values(accepted)), ", "))
 	}
 	return message.New("api.no_parameters")
 }
 
-// elsewhere maps a parameter name used by other APIs or by the web UI to this API's name.
-func elsewhere(name string) string {
+// ownName maps a parameter name used by other APIs or by the web UI to this API's name.
+func ownName(name string) string {
 	switch name {
 	case "state", "states", "statuses":
 		return "status"

@@ -67,7 +67,7 @@ func TestReleasedParametersAreTaken(t *testing.T) {
 	rows := map[string]route{}
 	for _, row := range (&Server{}).routes() {
 		rows[row.method+" "+openapi.PlainPath(row.path)] = row
-		for _, name := range row.taken() {
+		for _, name := range row.accepted() {
 			if p := parameterOf(row, name); p.kind == "" && row.role != signin.Anyone {
 				t.Errorf("%s %s: nobody says what %s does", row.method, row.path, name)
 			}
@@ -80,7 +80,7 @@ func TestReleasedParametersAreTaken(t *testing.T) {
 			continue
 		}
 		for _, name := range words[2:] {
-			if !strings.Contains(name, "=") && !strings.Contains(name, "-") && !strings.Contains(row.path, "{"+name) && !slices.Contains(row.taken(), name) {
+			if !strings.Contains(name, "=") && !strings.Contains(name, "-") && !strings.Contains(row.path, "{"+name) && !slices.Contains(row.accepted(), name) {
 				t.Errorf("%s %s does not take %s any more", row.method, row.path, name)
 			}
 		}

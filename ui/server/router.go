@@ -83,7 +83,7 @@ func (s *Server) serve(row route) http.Handler {
 			defer cancel()
 			r = r.WithContext(ctx)
 		}
-		if row.role != signin.Anyone && !row.always {
+		if row.role != signin.Anyone && !row.withoutState {
 			if err := s.WaitUntilFresh(ctx); err != nil {
 				s.Refuse(w, r, err)
 				return
@@ -94,7 +94,7 @@ func (s *Server) serve(row route) http.Handler {
 			}
 		}
 		if r.Method == http.MethodGet && row.role != signin.Anyone {
-			if err := s.stampRead(ctx, w, r, row.always); err != nil {
+			if err := s.stampRead(ctx, w, r, row.withoutState); err != nil {
 				s.Refuse(w, r, err)
 				return
 			}

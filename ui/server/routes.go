@@ -23,8 +23,8 @@ type route struct {
 	repeated func(http.ResponseWriter, *http.Request, fsm.Result) error
 	// personal marks routes that only users may call, not the programs of their experiments.
 	personal bool
-	// always marks routes that a node can serve before it has its cluster's state.
-	always bool
+	// withoutState marks routes that a node can serve before it has its cluster's state.
+	withoutState bool
 	// stream marks responses that may take longer than handler.Timeout. They manage their own
 	// deadlines.
 	stream bool
@@ -39,15 +39,15 @@ type route struct {
 // routes returns the route table. On a zero Server, the result is still sufficient for the API
 // description.
 func (s *Server) routes() []route {
-	list := []string{"id", "status", "project", "user", "node", "sweep", "name", "text", "since", "until", "zone", "sort", "limit", "cursor"}
-	owner := []string{"owner"}
+	listQuery := []string{"id", "status", "project", "user", "node", "sweep", "name", "text", "since", "until", "zone", "sort", "limit", "cursor"}
+	ownerQuery := []string{"owner"}
 	return []route{
 		{method: "POST", path: "/api/queue/add", role: fsm.Member, handle: s.submit.Add, repeated: s.submit.Repeated, summary: "Submit experiments", in: api.AddRequest{}, out: api.Added{}},
 		{method: "POST", path: "/api/queue/preview", role: fsm.Viewer, handle: s.submit.Preview, summary: "Preview a submission without storing it", in: api.AddRequest{}, out: api.Preview{}},
 		{method: "POST", path: "/api/queue/bulk", role: fsm.Member, handle: handler.WithBody(s.experiments.Bulk), repeated: s.experiments.Repeated, summary: "Apply one action to several experiments", in: api.BulkRequest{}, out: api.Changed{}},
 		{method: "POST", path: "/api/queue/delete", role: fsm.Member, personal: true, handle: handler.WithBody(s.experiments.DeleteFiles), summary: "Delete the files of finished runs on all machines; dry_run only reports the runs and their size", in: api.DeleteRequest{}, out: api.Deleted{}},
 		{method: "POST", path: "/api/queue/delete-checkpoints", role: fsm.Member, personal: true, handle: handler.WithBody(s.experiments.DeleteCheckpoints), summary: "Delete the checkpoints of finished runs on all machines, except for the best ones; dry_run only lists them", in: api.DeleteCheckpointsRequest{}, out: api.DeletedCheckpoints{}},
-		{method: "GET", path: "/api/queue", role: fsm.Viewer, handle: s.experiments.List, waits: s.experiments.ListChanges, summary: "List experiments", out: api.Queue{}, query: list},
+		{method: "GET", path: "/api/queue", role: fsm.Viewer, handle: s.experiments.List, waits: s.experiments.ListChanges, summary: "List experiments", out: api.Queue{}, query: listQuery},
 		{method: "GET", path: "/api/queue/{id:[0-9]+}", role: fsm.Viewer, handle: s.experiments.Get, waits: s.experiments.ExperimentChanges, summary: "Get an experiment and its attempts", out: api.Detail{}},
 		{method: "PATCH", path: "/api/queue/{id:[0-9]+}", role: fsm.Member, handle: s.experiments.Act("patch"), summary: "Update an experiment's priority, time limit, resumable option, name, project, tags or notes", in: api.Patch{}, out: api.Changed{}},
 		{method: "POST", path: "/api/queue/{id:[0-9]+}/cancel", role: fsm.Member, handle: s.experiments.Act("cancel"), summary: "Cancel an experiment", in: api.ActionBody{}, out: api.Changed{}},
@@ -143,8 +143,8 @@ func (s *Server) routes() []route {
 		{method: "GET", path: "/api/queue/stats", role: fsm.Viewer, handle: s.kit.Stats, summary: "Get queue statistics in cvlab-kit's format", out: kitapi.UpstreamStats{}},
 		{method: "POST", path: "/api/queue/experiment/{uid}/cancel", role: fsm.Member, handle: s.kit.Cancel, summary: "Cancel an experiment through cvlab-kit's route", out: api.MessageAnswer{}},
 		{method: "POST", path: "/api/import", role: fsm.Admin, handle: handler.WithBody(s.importer.Import), stream: true, summary: "Import an export, a cvlab-kit logs directory or a wandb directory from this node's machine; streams one line of JSON for each run", in: api.ImportRequest{}, out: api.Imported{}},
-		{method: "GET", path: "/api/cluster", role: fsm.Viewer, always: true, handle: s.cluster.Status, summary: "Get the cluster's leader, voters and members", out: api.ClusterStatus{}},
-		{method: "GET", path: "/api/cluster/replica", role: fsm.Viewer, always: true, handle: s.cluster.Replica, summary: "Compute the digest of this node's replica, to compare replicas at the same index", out: api.Replica{}},
+		{method: "GET", path: "/api/cluster", role: fsm.Viewer, withoutState: true, handle: s.cluster.Status, summary: "Get the cluster's leader, voters and members", out: api.ClusterStatus{}},
+		{method: "GET", path: "/api/cluster/replica", role: fsm.Viewer, withoutState: true, handle: s.cluster.Replica, summary: "Compute the digest of this node's replica, to compare replicas at the same index", out: api.Replica{}},
 		{method: "POST", path: "/api/cluster/raise", role: fsm.Admin, handle: s.cluster.RaiseVersion, summary: "Raise the state version to the newest that all machines support, skipping the 10-minute wait", out: api.StateVersion{}},
 		{method: "PATCH", path: "/api/cluster/accounts", role: fsm.Admin, handle: handler.WithBody(s.cluster.SetAccounts), summary: "Set the Unix account policy for experiments that start from now on", in: api.AccountsPatch{}, out: api.Accounts{}},
 		{method: "GET", path: "/api/cluster/identity-provider", role: fsm.Admin, handle: s.signin.Provider, summary: "Get the identity provider settings and the redirect URLs to register with it", out: api.IdentityProvider{}},
@@ -152,8 +152,8 @@ func (s *Server) routes() []route {
 		{method: "DELETE", path: "/api/cluster/identity-provider", role: fsm.Admin, personal: true, handle: s.signin.RemoveProvider, summary: "Remove the identity provider, leaving only token sign-in; existing sessions stay valid", out: api.MessageAnswer{}},
 		{method: "GET", path: "/api/cluster/certificates", role: fsm.Viewer, handle: s.cluster.Certificates, summary: "Download the certificates of all machines as a PEM bundle for clients to trust"},
 		{method: "GET", path: "/api/cluster/binary", role: fsm.Viewer, handle: s.bootstrap.Download, stream: true, summary: "Download this node's binary, to use as the command line on Linux"},
-		{method: "GET", path: "/api/cluster/reach", role: fsm.Member, always: true, handle: s.cluster.Reach, summary: "Test TCP and UDP connectivity from this node to all others", out: api.Reach{}},
-		{method: "POST", path: "/api/cluster/check", role: fsm.Member, always: true, handle: s.cluster.Check, stream: true, summary: "Run a test job on every machine, and check certificates, binaries and accounts; the response completes when all machines have finished", out: api.Check{}},
+		{method: "GET", path: "/api/cluster/reach", role: fsm.Member, withoutState: true, handle: s.cluster.Reach, summary: "Test TCP and UDP connectivity from this node to all others", out: api.Reach{}},
+		{method: "POST", path: "/api/cluster/check", role: fsm.Member, withoutState: true, handle: s.cluster.Check, stream: true, summary: "Run a test job on every machine, and check certificates, binaries and accounts; the response completes when all machines have finished", out: api.Check{}},
 		{method: "GET", path: "/api/cluster/backup", role: fsm.Admin, handle: s.cluster.Backup, stream: true, summary: "Download a backup of the state for cvlab admin restore, as JSON lines that end with a checksum"},
 		{method: "POST", path: "/api/cluster/join", role: fsm.Admin, handle: handler.WithBody(s.cluster.Join), summary: "Join this node to another cluster; it must be alone and have no experiments", in: api.JoinRequest{}, out: api.MessageAnswer{}},
 		{method: "POST", path: "/api/cluster/leave", role: fsm.Admin, handle: s.cluster.Leave, summary: "Remove this node from its cluster; it must have no running experiments, and first hands over its last copies", out: api.MessageAnswer{}, query: []string{"accept_loss"}},
@@ -165,13 +165,13 @@ func (s *Server) routes() []route {
 		{method: "DELETE", path: "/api/tokens/{token}", role: fsm.Admin, handle: s.users.RevokeToken, summary: "Revoke a token by its ID", out: api.MessageAnswer{}},
 		{method: "GET", path: "/api/datasets", role: fsm.Viewer, handle: s.datasets.List, summary: "List the datasets that you may use, your environment snapshots, and the machines that hold them", out: api.DatasetsAnswer{}, query: []string{"brief"}},
 		{method: "POST", path: "/api/datasets", role: fsm.Member, handle: handler.WithBody(s.datasets.Add), summary: "Register a directory as a dataset, without copying it; returns a scan, with status 202 while it is running", in: api.DatasetRequest{}, out: api.Scan{}},
-		{method: "GET", path: "/api/datasets/{name}", role: fsm.Viewer, handle: s.datasets.Get, summary: "Get a dataset's versions, their holders and the progress of its copies", out: api.Dataset{}, query: owner},
+		{method: "GET", path: "/api/datasets/{name}", role: fsm.Viewer, handle: s.datasets.Get, summary: "Get a dataset's versions, their holders and the progress of its copies", out: api.Dataset{}, query: ownerQuery},
 		{method: "DELETE", path: "/api/datasets/{name}", role: fsm.Member, personal: true, handle: s.datasets.Remove, summary: "Unregister a dataset and delete its copies, or only those on some machines; an original is never deleted", out: api.MessageAnswer{}, query: []string{"owner", "node"}},
-		{method: "POST", path: "/api/datasets/{name}/update", role: fsm.Member, handle: handler.WithOptionalBody(s.datasets.Update), summary: "Record the current content of a dataset's directory as a new version; returns a scan", in: api.DatasetUpdate{}, out: api.Scan{}, query: owner},
-		{method: "POST", path: "/api/datasets/{name}/share", role: fsm.Member, personal: true, handle: handler.WithBody(s.datasets.Share), summary: "Change who may use a dataset", in: api.DatasetSharing{}, out: api.Dataset{}, query: owner},
-		{method: "POST", path: "/api/datasets/{name}/sync", role: fsm.Member, handle: s.datasets.Sync, summary: "Start to copy a dataset to the named machines, or to all", in: api.DatasetCopies{}, out: api.Dataset{}, query: owner},
-		{method: "POST", path: "/api/datasets/{name}/pin", role: fsm.Member, personal: true, handle: s.datasets.Pin, summary: "Make machines get and keep a dataset's newest version", in: api.DatasetCopies{}, out: api.Dataset{}, query: owner},
-		{method: "POST", path: "/api/datasets/{name}/unpin", role: fsm.Member, personal: true, handle: s.datasets.Unpin, summary: "Allow a dataset's copies to be evicted again", in: api.DatasetCopies{}, out: api.Dataset{}, query: owner},
+		{method: "POST", path: "/api/datasets/{name}/update", role: fsm.Member, handle: handler.WithOptionalBody(s.datasets.Update), summary: "Record the current content of a dataset's directory as a new version; returns a scan", in: api.DatasetUpdate{}, out: api.Scan{}, query: ownerQuery},
+		{method: "POST", path: "/api/datasets/{name}/share", role: fsm.Member, personal: true, handle: handler.WithBody(s.datasets.Share), summary: "Change who may use a dataset", in: api.DatasetSharing{}, out: api.Dataset{}, query: ownerQuery},
+		{method: "POST", path: "/api/datasets/{name}/sync", role: fsm.Member, handle: s.datasets.Sync, summary: "Start to copy a dataset to the named machines, or to all", in: api.DatasetCopies{}, out: api.Dataset{}, query: ownerQuery},
+		{method: "POST", path: "/api/datasets/{name}/pin", role: fsm.Member, personal: true, handle: s.datasets.Pin, summary: "Make machines get and keep a dataset's newest version", in: api.DatasetCopies{}, out: api.Dataset{}, query: ownerQuery},
+		{method: "POST", path: "/api/datasets/{name}/unpin", role: fsm.Member, personal: true, handle: s.datasets.Unpin, summary: "Allow a dataset's copies to be evicted again", in: api.DatasetCopies{}, out: api.Dataset{}, query: ownerQuery},
 		{method: "POST", path: "/api/environments", role: fsm.Member, handle: handler.WithBody(s.datasets.Snapshot), summary: "Snapshot a conda environment or venv for a submission; returns a scan", in: api.SnapshotRequest{}, out: api.Scan{}},
 		{method: "GET", path: "/api/scans/{scan}", role: fsm.Member, handle: s.datasets.Scan, summary: "Get the progress or result of a scan; waits half a second for a running one to end", out: api.Scan{}},
 		{method: "DELETE", path: "/api/scans/{scan}", role: fsm.Member, handle: s.datasets.Scan, summary: "Cancel a scan", out: api.Scan{}},
@@ -212,7 +212,7 @@ func (s *Server) routes() []route {
 		{method: "DELETE", path: "/api/me/tokens/{token}", role: fsm.Viewer, personal: true, handle: s.users.RevokeOwnToken, summary: "Revoke one of your tokens", out: api.MessageAnswer{}},
 		{method: "GET", path: "/api/events", role: fsm.Viewer, handle: s.events.Stream, stream: true, summary: "Stream changes as server-sent events; resume with Last-Event-ID", query: []string{"topic", "project", "user"}},
 		{method: "POST", path: api.AssistantPath, role: fsm.Viewer, handle: s.assistant, stream: true, summary: "Serve the Model Context Protocol to a coding assistant; write=1 allows it to submit, cancel and retry", query: []string{"write"}},
-		{method: "GET", path: "/api/openapi.json", role: fsm.Viewer, always: true, handle: s.description, summary: "Get this OpenAPI document"},
+		{method: "GET", path: "/api/openapi.json", role: fsm.Viewer, withoutState: true, handle: s.description, summary: "Get this OpenAPI document"},
 		{method: "GET", path: "/join.sh", role: signin.Anyone, handle: s.bootstrap.Script, summary: "Get the script that installs cvlab on a new machine and joins it"},
 		{method: "GET", path: "/join/{token}/cvlab", role: signin.Anyone, handle: s.bootstrap.Binary, stream: true, summary: "Download this node's binary, given the ID of a valid join token"},
 		{method: "GET", path: "/healthz", role: signin.Anyone, handle: s.cluster.Healthz, summary: "Check that the process is alive"},

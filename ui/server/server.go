@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -140,7 +141,8 @@ type Server struct {
 // New returns a Server. Cluster, Machines, Runs, Charts, Code, Joins, Imports, Storage and Logger
 // are required.
 func New(o Options) (*Server, error) {
-	if o.Cluster == nil || o.Machines == nil || o.Runs == nil || o.Charts == nil || o.Code == nil || o.Joins == nil || o.Imports == nil || o.Storage == nil || o.Logger == nil {
+	required := []any{o.Cluster, o.Machines, o.Runs, o.Charts, o.Code, o.Joins, o.Imports, o.Storage}
+	if slices.Contains(required, nil) || o.Logger == nil {
 		return nil, errors.New("create API server: Cluster, Machines, Runs, Charts, Code, Joins, Imports, Storage and Logger are required")
 	}
 	base := &handler.Base{Cluster: o.Cluster, Log: o.Logger.With("component", "api"), Local: o.Local}
@@ -160,11 +162,11 @@ func New(o Options) (*Server, error) {
 // wire creates the handlers. Each gets only the dependencies that it uses, and none gets o.Runs, so
 // that no handler can bypass the gate.
 func (s *Server) wire(o Options) {
-	var values runaccess.Secrets
+	var secretValues runaccess.Secrets
 	if o.Secrets != nil {
-		values = o.Secrets.Masked
+		secretValues = o.Secrets.Masked
 	}
-	gate := runaccess.New(o.Runs, func() fsm.View { return o.Cluster.State().View() }, values)
+	gate := runaccess.New(o.Runs, func() fsm.View { return o.Cluster.State().View() }, secretValues)
 	base := s.Base
 	status := live.New(s.Base, o.Machines, o.Charts)
 

@@ -29,28 +29,29 @@ const (
 	printedStep = 8 << 20
 )
 
-// source is one metrics file and how far it has been read. It is kept on disk beside the columns.
+// source is one metrics file and how far it has been read. It is stored next to the columns.
 type source struct {
 	File string `json:"file"` // below the run directory
-	// Identity is what the file's version says as long as no other has taken its place.
+	// Identity stays the same until another file replaces this one.
 	Identity string `json:"identity"`
 	Offset   int64  `json:"offset"` // bytes read
-	// Size and Mtime are those of the last look; when both are the same, nothing has changed.
+	// Size and Mtime are from the last poll. If both are the same, the file is unchanged.
 	Size  int64 `json:"size"`
 	Mtime int64 `json:"mtime"` // ns since 1970
-	// Head and Tail are checksums of the first bytes and of the last ones before Offset. Where they differ, the file was
-	// written anew and is read from its beginning.
+	// Head and Tail are checksums of the first bytes and of the last ones before Offset. If they
+	// change, the file was rewritten and is read from its beginning.
 	Head uint32 `json:"head"`
 	Tail uint32 `json:"tail"`
 	// Keys are its series, with the numbers of their columns.
 	Keys    []key `json:"keys,omitempty"`
 	Dropped int   `json:"dropped,omitempty"`
-	// Kind, Rows and Notes are what the reader thinks of the file. Grown is how many looks found more rows than the one before.
+	// Kind, Rows and Notes are findings of the reader. Grown counts the polls that found more rows
+	// than the one before.
 	Kind  formats.Kind   `json:"kind,omitempty"`
 	Rows  int            `json:"rows,omitempty"`
 	Notes []formats.Note `json:"notes,omitempty"`
 	Grown int            `json:"grown,omitempty"`
-	// Complete says that its last line was read although it had no end.
+	// Complete is set if the last line was read although it had no newline.
 	Complete bool `json:"complete,omitempty"`
 	// Document is the result of endsDocument.
 	Document bool `json:"document,omitempty"`
@@ -78,18 +79,18 @@ type source struct {
 	finder    passFinder
 	longest   *source // an earlier version of the file with more rows, or nil
 	section   Section // of a metrics file
-	points    int64   // that the reader has given, apart from inherited ones
+	points    int64   // the number that were read, apart from inherited ones
 	lineStart int64   // the offset of line
 	stamped   bool    // marks has the time of each line
 
-	// told and purge wait for publish, because files are read without Run.mu.
-	told  *formats.Findings
-	purge *float64
+	// findings and purge wait for publish, because files are read without Run.mu.
+	findings *formats.Findings
+	purge    *float64
 
 	reader  formats.Reader
 	line    formats.OutputLine // of the output, the one being read
 	mlflow  *storeReader       // instead of reader
-	rest    time.Time          // until then it is not read whole again
+	rest    time.Time          // the earliest time to read the whole file again
 	pending map[string][]formats.Point
 	marks   []mark                 // of the file, in order
 	seen    []sighted              // at the marks that were read
@@ -109,9 +110,9 @@ type key struct {
 	Checksum uint32 `json:"checksum"`
 	// All is the whole series in one bucket, for lists of runs.
 	All savedBucket `json:"all"`
-	// Head is how it begins, to find it again in other files.
+	// Head holds the first values, by which the series is recognized in other files.
 	Head head `json:"head,omitempty"`
-	// Trail is where it has numbers.
+	// Trail records at which steps the values are finite.
 	Trail trail `json:"trail"`
 	// Unsorted is set if its steps ever decrease, and Erratic if its epochs do or are sometimes
 	// unknown. Either rules out a binary search. They ignore the end of the Unplaced points.
@@ -139,7 +140,7 @@ func newSource(name string) *source {
 // epochsKey is the series of the epochs that the output names. It is never listed.
 const epochsKey = "\x00epochs"
 
-// key gives a series, which is new if nothing of it was read before.
+// key returns the series with a name, and adds it if it is new.
 func (s *source) key(name string) *key {
 	i := slices.IndexFunc(s.Keys, func(k key) bool { return k.Name == name })
 	if i < 0 {
@@ -178,15 +179,16 @@ func (k *key) sum(points []formats.Point) {
 	}
 }
 
-// savedBucket is a bucket in the form of a column's record: JSON has no words for NaN and the infinities.
+// savedBucket is a bucket that is saved as a column's record, because JSON cannot represent NaN and
+// the infinities.
 type savedBucket struct{ Bucket }
 
-// MarshalText gives the record in base64.
+// MarshalText returns the record in base64.
 func (b savedBucket) MarshalText() ([]byte, error) {
 	return base64.StdEncoding.AppendEncode(nil, putBucket(nil, &b.Bucket)), nil
 }
 
-// UnmarshalText reads what MarshalText gives.
+// UnmarshalText parses the output of MarshalText.
 func (b *savedBucket) UnmarshalText(text []byte) error {
 	record, err := base64.StdEncoding.DecodeString(string(text))
 	if err != nil || len(record) != bucketSize {
@@ -199,14 +201,15 @@ func (b *savedBucket) UnmarshalText(text []byte) error {
 const (
 	// probeSize is how many bytes the checksums cover.
 	probeSize = 4 << 10
-	// alwaysWhole is the size up to which a changed file is read from its beginning: cvlab-kit writes its table anew for each
-	// row and fills in cells of before, which no checksum of two places can see.
+	// alwaysWhole is the size up to which a changed file is read from its beginning. cvlab-kit
+	// rewrites its table for each row and fills in earlier cells, which the two checksums would
+	// miss.
 	alwaysWhole = 1 << 20
 	// maxWaiting is how many points are held before they are stored.
 	maxWaiting = 1 << 16
 )
 
-// continues says whether the file still begins with what was read of it.
+// continues reports whether the file still begins with what was read of it.
 func (s *source) continues(f *runs.Reader, identity string) bool {
 	if s.Offset == 0 || s.reader == nil || s.Document || s.Identity != identity || f.Size < s.Offset || f.Size <= alwaysWhole {
 		return false
@@ -226,10 +229,10 @@ func endsDocument(name string, f *runs.Reader) bool {
 	return last[0] == '}' || last[0] == ']'
 }
 
-// probe gives the checksums of the first bytes and of those before offset.
+// probe returns the checksums of the first bytes and of those before offset.
 func probe(f io.ReaderAt, offset int64) (head, tail uint32, err error) {
 	n := min(offset, probeSize)
-	if n == 0 { // a reader of an empty file says EOF even when nothing is asked of it
+	if n == 0 { // reading an empty file returns EOF even for zero bytes
 		return 0, 0, nil
 	}
 	b := make([]byte, n)
@@ -243,8 +246,8 @@ func probe(f io.ReaderAt, offset int64) (head, tail uint32, err error) {
 	return head, crc32.ChecksumIEEE(b), nil
 }
 
-// read takes what is new in the file up to size and gives it to store in pieces. A file that is complete gives its last line
-// too, whose end may be missing.
+// read parses the new bytes of the file up to size, and calls store after each batch of points. If
+// the file is complete, it also parses a last line without a newline.
 func (s *source) read(f io.ReaderAt, size int64, complete bool, store func(*source) error) error {
 	buf := make([]byte, min(formats.PieceSize, max(size-s.Offset, 0)))
 	sink := s.add
@@ -252,13 +255,13 @@ func (s *source) read(f io.ReaderAt, size int64, complete bool, store func(*sour
 		n, err := f.ReadAt(buf[:min(int64(len(buf)), size-s.Offset)], s.Offset)
 		if n == 0 {
 			if errors.Is(err, io.EOF) {
-				break // it was cut short under us; the next look finds out
+				break // the file was truncated, which the next poll notices
 			}
 			return fmt.Errorf("read metrics: %w", err)
 		}
 		s.feedMarked(buf[:n], sink)
 		if s.reader.Told().Kind == formats.KindThings {
-			s.Offset = size // whatever comes is no curve
+			s.Offset = size // the rest has no curves either
 		}
 		if s.waiting >= maxWaiting {
 			if err := store(s); err != nil {
@@ -269,33 +272,33 @@ func (s *source) read(f io.ReaderAt, size int64, complete bool, store func(*sour
 	if complete {
 		s.reader.Flush(sink)
 	}
-	told := s.reader.Told()
-	told.OnlyEvaluates = complete && told.OnlyEvaluates
-	told.Notes = append(slices.Clip(told.Notes), s.leftOut(told)...)
-	s.told = &told
+	findings := s.reader.Told()
+	findings.OnlyEvaluates = complete && findings.OnlyEvaluates
+	findings.Notes = append(slices.Clip(findings.Notes), s.leftOut(findings)...)
+	s.findings = &findings
 	return store(s)
 }
 
 // publish sets the fields that others read from what the reader has found. It needs Run.mu.
 func (s *source) publish() {
 	s.Purge = cmp.Or(s.purge, s.Purge)
-	told := s.told
-	if told == nil {
+	findings := s.findings
+	if findings == nil {
 		return
 	}
-	s.FromZero = told.FromZero
-	s.Forms = told.Forms
-	s.Mistaken = told.Mistaken
-	s.Placed = told.Placed
-	s.Strides = told.Strides
-	s.Repeats = told.Repeats
-	s.Seeds = told.Seeds
-	s.OnlyEvaluates = told.OnlyEvaluates
-	s.Kind = told.Kind
-	s.Rows = told.Rows
-	s.Notes = told.Notes
-	s.Dropped = told.Dropped
-	s.told = nil
+	s.FromZero = findings.FromZero
+	s.Forms = findings.Forms
+	s.Mistaken = findings.Mistaken
+	s.Placed = findings.Placed
+	s.Strides = findings.Strides
+	s.Repeats = findings.Repeats
+	s.Seeds = findings.Seeds
+	s.OnlyEvaluates = findings.OnlyEvaluates
+	s.Kind = findings.Kind
+	s.Rows = findings.Rows
+	s.Notes = findings.Notes
+	s.Dropped = findings.Dropped
+	s.findings = nil
 }
 
 // add takes a point from the reader.
@@ -362,7 +365,7 @@ func (s *source) readPrinted(ctx context.Context, f *runs.Reader, complete bool,
 	}
 }
 
-// leftOut says what of the file was not read because it goes beyond a limit.
+// leftOut returns notes about the parts of the file that exceed a limit and were not read.
 func (s *source) leftOut(t formats.Findings) (list []formats.Note) {
 	if t.Dropped > 0 {
 		most := formats.MaxKeys
@@ -380,10 +383,11 @@ func (s *source) leftOut(t formats.Findings) (list []formats.Note) {
 	return list
 }
 
-// grownEnough is how many looks must find more rows in a table without a step, until it counts as one that grows row by row.
+// grownEnough is how many polls must find more rows in a table without a step before it counts as a
+// log.
 const grownEnough = 2
 
-// drawn says whether the file's series are curves.
+// drawn reports whether the file's series are curves.
 func (s *source) drawn() bool {
 	return s.Kind == formats.KindCurves || (s.Kind == formats.KindMaybe && s.Grown >= grownEnough)
 }

@@ -143,46 +143,46 @@ func (g GPUReport) foreign() bool { return len(g.Foreign) > 0 && !g.Foreign[0].H
 
 const mib = 1 << 20
 
-// tell adds the progress of the local runs, ordered by experiment ID.
-func (b *Report) tell(far map[uint64]printed.Progress) {
-	for _, id := range slices.Sorted(maps.Keys(far)) {
-		if p := far[id]; len(b.Runs) < maxRuns {
-			b.Runs = append(b.Runs, newRunReport(id, p))
+// addProgress adds the progress of the local runs, ordered by experiment ID.
+func (r *Report) addProgress(progress map[uint64]printed.Progress) {
+	for _, id := range slices.Sorted(maps.Keys(progress)) {
+		if p := progress[id]; len(r.Runs) < maxRuns {
+			r.Runs = append(r.Runs, newRunReport(id, p))
 		}
 	}
 }
 
-// begin adds the progress of the local attempts that have not started.
-func (b *Report) begin(idle map[fsm.Token]time.Duration) {
+// addStarts adds the progress of the local attempts that have not started.
+func (r *Report) addStarts(idle map[fsm.Token]time.Duration) {
 	if idle == nil {
 		return
 	}
-	b.Begins = []startReport{}
+	r.Begins = []startReport{}
 	for _, token := range slices.SortedFunc(maps.Keys(idle), func(a, b fsm.Token) int { return strings.Compare(a.String(), b.String()) }) {
-		b.Begins = append(b.Begins, startReport{Token: token, Idle: int64(idle[token].Seconds())})
+		r.Begins = append(r.Begins, startReport{Token: token, Idle: int64(idle[token].Seconds())})
 	}
 }
 
 // NewReport builds a report from a reading, which it also passes to outside.
-func NewReport(r gpu.Reading, outside *Outside) Report {
-	b := Report{
-		CPU: Tenths(r.Host.CPU), Cores: r.Host.Cores,
-		Mem:  [2]uint64{r.Host.MemoryUsed / mib, r.Host.MemoryTotal / mib},
-		Disk: [2]uint64{r.Host.DiskFree / mib, r.Host.DiskTotal / mib},
+func NewReport(reading gpu.Reading, outside *Outside) Report {
+	r := Report{
+		CPU: Tenths(reading.Host.CPU), Cores: reading.Host.Cores,
+		Mem:  [2]uint64{reading.Host.MemoryUsed / mib, reading.Host.MemoryTotal / mib},
+		Disk: [2]uint64{reading.Host.DiskFree / mib, reading.Host.DiskTotal / mib},
 	}
-	for _, g := range r.GPUs {
-		gb := GPUReport{
+	for _, g := range reading.GPUs {
+		reported := GPUReport{
 			Index: g.Index, State: g.State, Used: g.MemoryUsed / mib, Total: g.MemoryTotal / mib,
 			Utilization: g.Utilization, Temperature: Tenths(g.Temperature), Power: Tenths(g.Power),
 			Shared: g.SharedMemory, LoadUnknown: g.LoadUnknown, Exclusive: g.Exclusive,
 		}
-		if gb.State == gpu.OK {
-			gb.State = ""
+		if reported.State == gpu.OK {
+			reported.State = ""
 		}
-		b.GPUs = append(b.GPUs, gb)
+		r.GPUs = append(r.GPUs, reported)
 	}
-	outside.describe(r, b.GPUs)
-	return b
+	outside.describe(reading, r.GPUs)
+	return r
 }
 
 // ExperimentOf returns the local experiment that a process belongs to, based on its environment, or
@@ -193,17 +193,17 @@ func ExperimentOf(pid int) uint64 {
 }
 
 // WithDisk adds the disk state that the cluster member reports.
-func (b Report) WithDisk(d disk) Report {
-	b.Room = d.Disk()
-	if b.Room == raftlog.DiskOK {
-		b.Room = ""
+func (r Report) WithDisk(d disk) Report {
+	r.Room = d.Disk()
+	if r.Room == raftlog.DiskOK {
+		r.Room = ""
 	}
-	b.Sync = d.SyncTime().Milliseconds()
-	return b
+	r.Sync = d.SyncTime().Milliseconds()
+	return r
 }
 
 // room returns the disk state of the machine that sent the report.
-func (b Report) room() raftlog.DiskState { return cmp.Or(b.Room, raftlog.DiskOK) }
+func (r Report) room() raftlog.DiskState { return cmp.Or(r.Room, raftlog.DiskOK) }
 
 // DiskOf returns only the disk state of a report, or "" if the report cannot be decoded.
 func DiskOf(payload []byte) raftlog.DiskState {
@@ -212,27 +212,27 @@ func DiskOf(payload []byte) raftlog.DiskState {
 	if bytes.HasSuffix(payload, []byte("}")) && !bytes.Contains(payload, []byte(`"o":"`)) {
 		return raftlog.DiskOK
 	}
-	b, err := Decode(payload)
+	r, err := Decode(payload)
 	if err != nil {
 		return ""
 	}
-	return b.room()
+	return r.room()
 }
 
 // DiskAdviceOf returns only the DiskAdvice of a report.
 func DiskAdviceOf(payload []byte) message.Message {
-	b, _ := Decode(payload) // an unreadable report has none
-	return b.DiskAdvice
+	r, _ := Decode(payload) // an unreadable report has none
+	return r.DiskAdvice
 }
 
 // UnavailableOf returns the members that the leader considers unavailable, or nil if the report
 // cannot be decoded.
 func UnavailableOf(payload []byte) []cluster.Unavailable {
-	b, err := Decode(payload)
+	r, err := Decode(payload)
 	if err != nil {
 		return nil
 	}
-	return b.Missing
+	return r.Missing
 }
 
 // Tenths rounds to one decimal place. Fourteen more digits would overflow the packet and add no
@@ -240,8 +240,8 @@ func UnavailableOf(payload []byte) []cluster.Unavailable {
 func Tenths(x float64) float64 { return math.Round(x*10) / 10 }
 
 // Encode returns the payload that is sent to other nodes.
-func (b Report) Encode() ([]byte, error) {
-	data, err := json.Marshal(b)
+func (r Report) Encode() ([]byte, error) {
+	data, err := json.Marshal(r)
 	if err != nil {
 		return nil, fmt.Errorf("encode health report: %w", err)
 	}
@@ -250,54 +250,54 @@ func (b Report) Encode() ([]byte, error) {
 
 // Decode parses a payload that Encode produced.
 func Decode(data []byte) (Report, error) {
-	var b Report
-	if err := json.Unmarshal(data, &b); err != nil {
+	var r Report
+	if err := json.Unmarshal(data, &r); err != nil {
 		return Report{}, fmt.Errorf("decode health report: %w", err)
 	}
-	return b, nil
+	return r, nil
 }
 
 // SchedHealth converts a health report for the planner, identifying GPUs by their UUIDs in the
 // registry.
-func (b Report) SchedHealth(n *fsm.Node) sched.Health {
-	h := sched.Health{Node: n.ID, CPU: b.CPU / 100, Unable: b.Unable, DiskShort: b.Room.Short(), DiskAdvice: b.DiskAdvice, Inputs: b.Inputs.status()}
-	h.Runs, h.Stalled = b.runHealth()
-	if b.Begins != nil {
+func (r Report) SchedHealth(n *fsm.Node) sched.Health {
+	h := sched.Health{Node: n.ID, CPU: r.CPU / 100, Unable: r.Unable, DiskShort: r.Room.Short(), DiskAdvice: r.DiskAdvice, Inputs: r.Inputs.status()}
+	h.Runs, h.Stalled = r.runHealth()
+	if r.Begins != nil {
 		h.Begins = map[fsm.Token]time.Duration{}
 	}
-	for _, x := range b.Begins {
+	for _, x := range r.Begins {
 		h.Begins[x.Token] = time.Duration(x.Idle) * time.Second
 	}
 	for _, g := range n.GPUs {
 		// A registered GPU that is missing from the report must not be used.
-		gh := sched.GPUHealth{UUID: g.UUID, State: string(b.defaultState()), MemoryTotal: g.Memory}
-		if gb, ok := b.gpu(g.Index); ok {
-			gh = sched.GPUHealth{
-				UUID: g.UUID, State: string(gb.state()), MemoryUsed: gb.Used * mib, MemoryTotal: gb.Total * mib,
-				Utilization: gb.Utilization, LoadUnknown: gb.LoadUnknown, Foreign: gb.foreign(), Shared: gb.Shared,
-				Exclusive: gb.Exclusive, ForeignMemory: gb.ForeignUsed * mib, Outside: gb.Outside.use(),
+		health := sched.GPUHealth{UUID: g.UUID, State: string(r.defaultState()), MemoryTotal: g.Memory}
+		if reported, ok := r.gpu(g.Index); ok {
+			health = sched.GPUHealth{
+				UUID: g.UUID, State: string(reported.state()), MemoryUsed: reported.Used * mib, MemoryTotal: reported.Total * mib,
+				Utilization: reported.Utilization, LoadUnknown: reported.LoadUnknown, Foreign: reported.foreign(), Shared: reported.Shared,
+				Exclusive: reported.Exclusive, ForeignMemory: reported.ForeignUsed * mib, Outside: reported.Outside.use(),
 			}
-			if gh.Foreign {
-				gh.ForeignUser = gb.Foreign[0].User
-				gh.Astray = gb.Foreign[0].Experiment
+			if health.Foreign {
+				health.ForeignUser = reported.Foreign[0].User
+				health.Astray = reported.Foreign[0].Experiment
 			}
 		}
-		h.GPUs = append(h.GPUs, gh)
+		h.GPUs = append(h.GPUs, health)
 	}
 	return h
 }
 
 // defaultState returns the state of a GPU that is missing from the report. If the machine sends a
 // report without any GPUs, its driver has not responded yet.
-func (b Report) defaultState() gpu.State {
-	if b.Cores > 0 && len(b.GPUs) == 0 {
+func (r Report) defaultState() gpu.State {
+	if r.Cores > 0 && len(r.GPUs) == 0 {
 		return gpu.Suspect
 	}
 	return gpu.Lost
 }
 
-func (b Report) gpu(index int) (GPUReport, bool) {
-	for _, g := range b.GPUs {
+func (r Report) gpu(index int) (GPUReport, bool) {
+	for _, g := range r.GPUs {
 		if g.Index == index {
 			return g, true
 		}

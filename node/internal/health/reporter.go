@@ -66,8 +66,8 @@ func (b *Reporter) Run(ctx context.Context) error {
 		if b.Usage != nil {
 			word.Usage = usageReports(b.Usage())
 		}
-		word.tell(b.Progress())
-		word.begin(b.Starting())
+		word.addProgress(b.Progress())
+		word.addStarts(b.Starting())
 		word.NodeAlerts = b.Alerts()
 		// Who cannot reach the leader freezes, so all are told: somebody may yet hear it.
 		publish = publish || !reflect.DeepEqual(said, word.NodeAlerts)

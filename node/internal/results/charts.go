@@ -35,13 +35,15 @@ import (
 	"github.com/deveronica/cvlab/ui/runaccess"
 )
 
-// Charts reads the metrics of attempts. What runs here it follows all the time, so that a question waits for no file; of the runs of other machines
-// these are asked, and only while one of them is away its files are read from here.
+// Charts reads the metrics of attempts. It follows local attempts continuously, so that a request
+// never waits for a file. For other attempts it asks their machine, and reads copies of their files
+// only while that machine is unreachable.
 type Charts struct {
 	Self   string // this node's ID
 	Member member
 	Peers  *peer.Client
-	// RunsDir holds the files of this machine's attempts, cache the columns made from them, both by experiment and attempt.
+	// RunsDir holds the files of local attempts, and CacheDir the columns that are derived from
+	// them.
 	RunsDir, CacheDir string
 	Files             runaccess.Source
 	Reading           func(*fsm.Attempt) gpu.Reading // the newest GPU reading, as it applies to one attempt
@@ -49,7 +51,7 @@ type Charts struct {
 	Telemetry         *Telemetry
 	Commit            func(context.Context, fsm.Entry) (fsm.Result, error)
 	Logger            *slog.Logger
-	Away              func(node string) bool // says whether a machine is known not to answer
+	Away              func(node string) bool // reports whether a machine is known to be unreachable
 	// Overdue reports whether an attempt has been silent for too long to predict its end. It may be
 	// nil.
 	Overdue func(fsm.Token) bool
@@ -58,9 +60,9 @@ type Charts struct {
 	// Running returns the tokens of the attempts that have a supervisor on this machine.
 	Running func() []string
 
-	mu   sync.Mutex
-	open map[fsm.Token]*opened
-	far  map[uint64]printed.Progress // of what runs here
+	mu      sync.Mutex
+	open    map[fsm.Token]*opened
+	reached map[uint64]printed.Progress // progress of the local attempts
 
 	// unread is the latest attempt for which Final has run out of time.
 	unread atomic.Pointer[fsm.Token]
@@ -84,8 +86,8 @@ type opened struct {
 	files runFiles
 	run   *metrics.Run
 	said  said
-	pace  printed.Pace // only look uses it, as noted
-	// noted is when the run's system figures were written last.
+	pace  printed.Pace // like noted, only poll uses it
+	// noted is when the run's system metrics were last written.
 	noted time.Time
 	used  time.Time
 
@@ -97,23 +99,24 @@ type opened struct {
 }
 
 const (
-	// chartsEvery is how often the files of what runs here are looked at.
+	// chartsEvery is how often the files of local attempts are polled.
 	chartsEvery = time.Second
-	// maxOpened is how many attempts' columns are kept open; an open one holds no file, only its index.
+	// maxOpened limits the attempts whose columns stay open. Each holds an index, but no file.
 	maxOpened = 256
-	// progressTail is how much output is read for progress at once: the line that names the epoch may lie behind thousands of bars.
+	// progressTail is how much output is read for progress at once. Thousands of progress bars may
+	// follow the line that names the epoch.
 	progressTail = 1 << 20
 	// progressHead is how much of the beginning of the output is always read.
 	progressHead = 256 << 10
 )
 
-// Run follows what runs here until ctx ends.
+// Run follows the local attempts until ctx is done.
 func (c *Charts) Run(ctx context.Context) error {
 	tick := time.NewTicker(chartsEvery)
 	defer tick.Stop()
 	for {
 		changed := c.Member.State().Changed()
-		if !c.look(ctx) {
+		if !c.poll(ctx) {
 			_ = chans.Wait(ctx, changed) // the loop checks ctx
 		}
 		if err := chans.Wait(ctx, tick.C); err != nil {
@@ -122,18 +125,18 @@ func (c *Charts) Run(ctx context.Context) error {
 	}
 }
 
-// look says whether anything is assigned here.
-func (c *Charts) look(ctx context.Context) (any bool) {
+// poll reads what the local attempts have written, and reports whether there are any.
+func (c *Charts) poll(ctx context.Context) (isBusy bool) {
 	v := c.Member.State().View()
-	far := map[uint64]printed.Progress{}
+	reached := map[uint64]printed.Progress{}
 	for a := range v.Open(c.Self) {
-		any = true
+		isBusy = true
 		e := v.Experiment(a.Experiment)
-		if a.State != fsm.AttemptStarted || e == nil || a.Node != c.Self || // a gang's are rank 0's
-			ctx.Err() != nil {
+		isRankZero := a.Node == c.Self // only its files have the metrics of a gang
+		if a.State != fsm.AttemptStarted || e == nil || !isRankZero || ctx.Err() != nil {
 			continue
 		}
-		o, err := c.of(a)
+		o, err := c.openAttempt(a)
 		if err == nil {
 			_ = c.link(ctx, v, a, o) // it has logged the failure, and tries again
 			err = c.update(ctx, v, a, o, false)
@@ -157,17 +160,17 @@ func (c *Charts) look(ctx context.Context) (any bool) {
 				p.Speed = o.pace.Measure(time.Now(), p)
 			}
 			p.Speed.Silent = c.Overdue != nil && c.Overdue(a.Token)
-			far[e.ID] = p
+			reached[e.ID] = p
 		}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.far = far
-	return any
+	c.reached = reached
+	return isBusy
 }
 
-// of opens the columns of an attempt.
-func (c *Charts) of(a *fsm.Attempt) (*opened, error) {
+// openAttempt returns the columns of an attempt, and opens them if necessary.
+func (c *Charts) openAttempt(a *fsm.Attempt) (*opened, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if o := c.open[a.Token]; o != nil {
@@ -218,11 +221,11 @@ func (c *Charts) Metrics(ctx context.Context, q curves.MetricsRequest) (curves.C
 			return list, err
 		}
 	}
-	list, cerr := c.local(ctx, q)
-	if errors.Is(cerr, runs.ErrLost) {
-		return curves.Curves{}, cerr
+	list, copyErr := c.local(ctx, q)
+	if errors.Is(copyErr, runs.ErrLost) {
+		return curves.Curves{}, copyErr
 	}
-	if cerr != nil {
+	if copyErr != nil {
 		return curves.Curves{}, fmt.Errorf("request metrics from node %s: %w", node, err)
 	}
 	c.tidy(c.columns(q.Attempt))
@@ -258,7 +261,7 @@ func (c *Charts) remote(ctx context.Context, q curves.MetricsRequest) (curves.Cu
 	}
 	var got curves.Curves
 	body := bufio.NewReader(resp.Body)
-	if first, err := body.Peek(1); err == nil && first[0] == '[' { // an older node gives only the series, and all of them
+	if first, err := body.Peek(1); err == nil && first[0] == '[' { // an older node sends only the series, and all of them
 		err = json.NewDecoder(body).Decode(&got.Series)
 		if err != nil {
 			return got, fmt.Errorf("request metrics from node %s: %w", q.Attempt.Node, err)
@@ -273,9 +276,9 @@ func (c *Charts) remote(ctx context.Context, q curves.MetricsRequest) (curves.Cu
 
 func formatStep(v float64) string { return strconv.FormatFloat(v, 'g', -1, 64) }
 
-// local answers from the files of a run: its own, or copies.
+// local reads the curves from the files of a run, or from their copies.
 func (c *Charts) local(ctx context.Context, q curves.MetricsRequest) (curves.Curves, error) {
-	o, err := c.of(q.Attempt)
+	o, err := c.openAttempt(q.Attempt)
 	if err != nil {
 		return curves.Curves{}, err
 	}
@@ -286,7 +289,7 @@ func (c *Charts) local(ctx context.Context, q curves.MetricsRequest) (curves.Cur
 	if q.History {
 		incomplete = c.link(ctx, c.Member.State().View(), q.Attempt, o)
 	}
-	if over := !q.Attempt.Open(); over || q.Attempt.Node != c.Self { // the others are looked at all the time
+	if over := !q.Attempt.Open(); over || q.Attempt.Node != c.Self { // poll keeps the others up to date
 		if unread = c.update(ctx, c.Member.State().View(), q.Attempt, o, over); unread != nil {
 			c.Logger.DebugContext(ctx, "metrics", "token", q.Attempt.Token.String(), "error", unread)
 		}
@@ -335,14 +338,14 @@ func (c *Charts) Mount(mux *http.ServeMux) {
 	mux.HandleFunc("POST /reindex", c.serveReindex)
 }
 
-// serveMetrics answers another node's Metrics.
+// serveMetrics serves the requests of another node's Metrics.
 func (c *Charts) serveMetrics(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
 	token, err := fsm.ParseToken(query.Get("token"))
 	points, err1 := strconv.Atoi(query.Get("points"))
 	from, err2 := strconv.ParseFloat(query.Get("from"), 64)
 	to, err3 := strconv.ParseFloat(query.Get("to"), 64)
-	smoothing, err4 := strconv.ParseFloat(cmp.Or(query.Get("smoothing"), "0"), 64) // an older node does not say it
+	smoothing, err4 := strconv.ParseFloat(cmp.Or(query.Get("smoothing"), "0"), 64) // an older node omits it
 	if err := errors.Join(err, err1, err2, err3, err4); err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
@@ -389,5 +392,5 @@ const rowsHeader = "X-Rows"
 // historyHeader is the same for the parameters whole and peaks.
 const historyHeader = "X-History"
 
-// errAway is why a machine was not asked.
+// errAway means that a machine was not asked, because it is known to be unreachable.
 var errAway = errors.New("node is unreachable")

@@ -109,7 +109,7 @@ func (c *Charts) record(ctx context.Context, a *fsm.Attempt, epochs int, tracker
 	files := c.filesOf(a)
 	open := func(ctx context.Context) (*runs.Reader, error) { return files.Open(ctx, runs.Output) }
 	if len(a.Logs) > 0 {
-		o, err := c.of(a)
+		o, err := c.openAttempt(a)
 		if err != nil {
 			return nil, err
 		}

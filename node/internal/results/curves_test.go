@@ -31,7 +31,7 @@ func (m *machine) start(id uint64, resumed *fsm.Resumed) *fsm.Attempt {
 func (m *machine) write(a *fsm.Attempt, name, text string) {
 	m.now = m.now.Add(time.Millisecond)
 	m.store(a, map[string]simFile{name: {[]byte(text), m.now}})
-	o, err := m.charts.of(a)
+	o, err := m.charts.openAttempt(a)
 	fixture.Must(m.t, err)
 	_, err = o.run.Update(m.t.Context(), time.Now().Add(time.Hour), true)
 	fixture.Must(m.t, err)

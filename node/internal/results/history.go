@@ -124,7 +124,7 @@ func (c *Charts) updatePast(ctx context.Context, v fsm.View, a *fsm.Attempt, o *
 
 // copyPast reads the history of an ended attempt, and makes it the past of a Run.
 func (c *Charts) copyPast(ctx context.Context, v fsm.View, a *fsm.Attempt, into *metrics.Run, tag string) error {
-	o, err := c.of(a)
+	o, err := c.openAttempt(a)
 	if err != nil {
 		return err
 	}

@@ -188,7 +188,7 @@ func (m *machine) report(e *fsm.Experiment, withValues bool) (r report) {
 			r.Gap = gap
 		}
 	}
-	o, err := m.charts.of(q.Attempt)
+	o, err := m.charts.openAttempt(q.Attempt)
 	fixture.Must(m.t, err)
 	h, err := o.run.History()
 	fixture.Must(m.t, err)
@@ -451,7 +451,7 @@ func TestARemarkPlacesOnlyAnEvaluation(t *testing.T) {
 	for epochs, want := range map[int]float64{0: 90, 6: 0} {
 		p.Epochs = epochs
 		e := m.train(p, nil)
-		o, err := m.charts.of(m.View().Attempt(e.Token))
+		o, err := m.charts.openAttempt(m.View().Attempt(e.Token))
 		fixture.Must(t, err)
 		all := o.run.Series()
 		if i := slices.IndexFunc(all, func(s metrics.Series) bool { return s.Key == "val_loss" }); i < 0 || all[i].All.From != want {

@@ -186,7 +186,7 @@ func reached(series []metrics.Series, epochs int) printed.Progress {
 func (c *Charts) Here() map[uint64]printed.Progress {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.far
+	return c.reached
 }
 
 // Progress implements server.Charts. It returns the progress that the machines last reported.

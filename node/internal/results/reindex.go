@@ -122,7 +122,7 @@ func (c *Charts) readAgain(ctx context.Context, v fsm.View, a *fsm.Attempt, foun
 		found.Missing++
 		return nil, nil
 	}
-	o, err := c.of(a)
+	o, err := c.openAttempt(a)
 	if err == nil {
 		err = o.run.Reset()
 	}

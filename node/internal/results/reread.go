@@ -125,7 +125,7 @@ func (c *Charts) rereadOutdated(ctx context.Context, v fsm.View, readings map[fs
 // reread returns the results of a run under the current rules. A run whose files are gone keeps
 // the results that it has.
 func (c *Charts) reread(ctx context.Context, v fsm.View, e *fsm.Experiment, a *fsm.Attempt) (fsm.Results, error) {
-	o, err := c.of(a)
+	o, err := c.openAttempt(a)
 	if err != nil {
 		return fsm.Results{}, err
 	}

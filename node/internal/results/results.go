@@ -17,18 +17,18 @@ import (
 	"github.com/deveronica/cvlab/ui/curves"
 )
 
-// resultsTime bounds the last look at an attempt's files: its end is reported after it.
+// resultsTime bounds the last read of an attempt's files, which delays the report of its end.
 const resultsTime = 3 * time.Second
 
-// Final gives what an attempt of this machine has reached, from its files as they are now; nil when they say nothing.
-// class says how it has ended, or is empty if that is not known yet.
+// Final returns the results of a local attempt from its current files, or nil if they have none.
+// class is how the attempt has ended, or empty if that is not known yet.
 func (c *Charts) Final(ctx context.Context, token fsm.Token, class fsm.Class) *fsm.Results {
 	v := c.Member.State().View()
 	a := v.Attempt(token)
 	if a == nil {
 		return nil
 	}
-	o, err := c.of(a)
+	o, err := c.openAttempt(a)
 	if err != nil {
 		return nil
 	}
@@ -74,7 +74,7 @@ func (c *Charts) Final(ctx context.Context, token fsm.Token, class fsm.Class) *f
 	return r
 }
 
-// seriesOf lists the series in the history of a run, without the figures of its machine.
+// seriesOf lists the series in the history of a run, without the system metrics.
 func seriesOf(run *metrics.Run) ([]api.MetricSeries, error) {
 	got, err := curves.ReadSeries(run, curves.Everything(nil))
 	return got.Series, err
@@ -130,14 +130,15 @@ func (c *Charts) summarize(ctx context.Context, v fsm.View, a *fsm.Attempt, t *t
 	return r
 }
 
-// Reporter commits now and then what the attempts that run here have reached, so that lists know it when this machine is gone.
-// All of them go in one entry, and only when something has changed.
+// Reporter periodically commits the results of the local attempts, so that lists still have them if
+// this machine is lost. It commits only changed results, and combines them in few entries.
 type Reporter struct {
 	Charts *Charts
 	Logger *slog.Logger
 }
 
-// reportEvery costs a lab of a hundred machines three entries a second.
+// reportEvery is the interval of the reports. A lab of a hundred machines then commits three
+// entries a second.
 const reportEvery = 30 * time.Second
 
 // Run reports until ctx ends.
@@ -158,7 +159,7 @@ func (r *Reporter) report(ctx context.Context) {
 		if a.State != fsm.AttemptStarted || a.Rank(r.Charts.Self) != 0 || e == nil || e.Token != a.Token {
 			continue
 		}
-		o, err := r.Charts.of(a)
+		o, err := r.Charts.openAttempt(a)
 		if err != nil {
 			continue
 		}
@@ -179,7 +180,7 @@ func (r *Reporter) commit(ctx context.Context, c *fsm.Measure) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, reportEvery/2)
 	defer cancel()
-	// What is not taken now is told again, or with the end.
+	// Results that are not committed now are part of the next report, or of the attempt's end.
 	if res, err := r.Charts.Commit(ctx, fsm.Entry{By: r.Charts.Self, At: time.Now().UTC(), Command: c}); err != nil || res.Refused() {
 		r.Logger.DebugContext(ctx, "could not commit results", "error", err, "why", res.Message)
 	}

@@ -108,7 +108,7 @@ func (w *TrialWatcher) look(ctx context.Context, token fsm.Token) bool {
 
 // score builds the report for a trial. It returns nil if there is nothing new.
 func (w *TrialWatcher) score(ctx context.Context, v fsm.View, a *fsm.Attempt) (*fsm.ScoreTrial, error) {
-	o, err := w.Charts.of(a)
+	o, err := w.Charts.openAttempt(a)
 	if err != nil {
 		return nil, err
 	}

@@ -92,7 +92,7 @@ func (c *Charts) join(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened
 }
 
 func (c *Charts) readEarlier(ctx context.Context, v fsm.View, a *fsm.Attempt) (*trainings.Attempt, error) {
-	o, err := c.of(a)
+	o, err := c.openAttempt(a)
 	if err == nil {
 		_, err = o.files.Find(ctx) // read takes a missing run for an empty one
 	}
@@ -208,7 +208,7 @@ func (c *Charts) ErrorTail(ctx context.Context, token fsm.Token, size int64) []b
 	}
 	ctx, cancel := context.WithTimeout(ctx, resultsTime)
 	defer cancel()
-	o, err := c.of(a)
+	o, err := c.openAttempt(a)
 	if err != nil {
 		return nil
 	}
@@ -226,7 +226,7 @@ func (c *Charts) LogTail(ctx context.Context, token fsm.Token, size int64) (tail
 	if a == nil {
 		return nil
 	}
-	o, err := c.of(a)
+	o, err := c.openAttempt(a)
 	if err != nil {
 		return nil
 	}

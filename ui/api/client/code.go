@@ -158,7 +158,7 @@ func (c *Client) send(ctx context.Context, path string, query url.Values, kind s
 	if err != nil {
 		return fmt.Errorf("create request: %w", err)
 	}
-	c.header(req, call{method: http.MethodPost}, false)
+	c.setHeaders(req, call{method: http.MethodPost}, false)
 	req.Header.Set("Content-Type", kind)
 	resp, err := e.patient().Do(req)
 	if err != nil {

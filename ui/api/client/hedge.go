@@ -35,7 +35,7 @@ type pending struct {
 func (c *Client) ask(ctx context.Context, try int, q call, body []byte) reply {
 	send := func(ctx context.Context, turn int, sent *atomic.Bool) reply {
 		server, e := c.server(try + turn)
-		resp, err := c.once(ctx, e, q, body, sent)
+		resp, err := c.tryOnce(ctx, e, q, body, sent)
 		unsure := err != nil && q.writes() && sent.Load()
 		if refusal, ok := errors.AsType[*api.Error](err); ok {
 			unsure = refusal.OutcomeUnknown()

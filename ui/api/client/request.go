@@ -23,7 +23,7 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// staleOf reads what stampStale has written; nil for an answer that is not stale.
+// staleOf returns what the headers of a response say about stale data, or nil if it is current.
 func staleOf(h http.Header) *api.Stale {
 	text := h.Get(api.HeaderWaitsFor)
 	if text == "" {
@@ -41,15 +41,15 @@ type call struct {
 	query  url.Values
 	body   any     // nil for none
 	key    string  // idempotency key; writes get one when it is empty
-	ask    string  // what a person can be asked about
-	follow bool    // whether a person follows what is submitted
+	ask    string  // the kinds of confirmation that the user can give
+	follow bool    // set if the user follows the submitted runs
 	accept string  // empty: JSON
 	lastID string  // Last-Event-ID of a stream
 	from   int64   // first byte wanted
-	seen   uint64  // place in the log that the answer must have reached
-	out    any     // where the JSON answer goes; nil to drop it
-	index  *uint64 // where the X-Cvlab-Index of a change goes
-	once   bool    // do not repeat it when it may have happened: each repeat would make one more
+	seen   uint64  // the log index that the response must reflect
+	out    any     // receives the JSON response; nil discards it
+	index  *uint64 // receives the X-Cvlab-Index of a change
+	once   bool    // never repeat it after it may have been applied
 }
 
 func (q *call) writes() bool { return q.method != http.MethodGet }
@@ -59,24 +59,25 @@ func (q *call) submits() bool {
 	return is
 }
 
-// Get asks for what a path of the API has.
+// Get requests a path of the API and decodes the response.
 func Get[T any](ctx context.Context, c *Client, path string, query url.Values) (T, error) {
 	return answer[T](ctx, c, call{method: http.MethodGet, path: path, query: query})
 }
 
-// GetSince is Get from a node that knows the log up to a place, such as the ID of an event.
+// GetSince is like Get, but the node must have applied the log up to an index, such as the ID of an
+// event.
 func GetSince[T any](ctx context.Context, c *Client, path string, query url.Values, seen uint64) (T, error) {
 	return answer[T](ctx, c, call{method: http.MethodGet, path: path, query: query, seen: seen})
 }
 
-// answer makes a request whose answer is a T.
+// answer makes a request whose response is a T.
 func answer[T any](ctx context.Context, c *Client, q call) (out T, err error) {
 	q.out = &out
 	err = c.do(ctx, q)
 	return out, err
 }
 
-// do asks until there is an answer worth giving back, and decodes it.
+// do makes a request with retries, and decodes the response into q.out.
 func (c *Client) do(ctx context.Context, q call) error {
 	resp, err := c.open(ctx, q)
 	if err != nil {
@@ -101,10 +102,11 @@ func (c *Client) do(ctx context.Context, q call) error {
 	return err
 }
 
-// maxAnswer bounds what a client holds of one answer: 10,000 experiments are about 10 MB.
+// maxAnswer is the size limit of a response. A list of 10,000 experiments takes about 10 MB.
 const maxAnswer = 256 << 20
 
-// open repeats a request until a server gives a final answer, and returns that answer when it is a good one.
+// open repeats a request until a server gives a final response. It returns an error unless that has
+// a 2xx status.
 func (c *Client) open(ctx context.Context, q call) (*http.Response, error) {
 	body, err := encodeBody(q.body)
 	if err != nil {
@@ -165,7 +167,7 @@ func (c *Client) open(ctx context.Context, q call) (*http.Response, error) {
 	}
 }
 
-// giveUp names what is known after the last try.
+// giveUp returns the error after the last try. unsure is set if a try may have been applied.
 func (c *Client) giveUp(ctx context.Context, q call, err error, unsure bool) error {
 	var refusal *api.Error
 	switch {
@@ -198,7 +200,8 @@ func (c *Client) names() string {
 	return strings.Join(names, ", ")
 }
 
-// retryPause grows from about 10 ms to half a second once every server was asked; from one server to the next it is nothing.
+// retryPause returns the pause before the next try. There is none until the last server of a round
+// has failed. It then grows from about 10 ms to half a second.
 func retryPause(round int, last bool) time.Duration {
 	if !last {
 		return 0
@@ -207,14 +210,14 @@ func retryPause(round int, last bool) time.Duration {
 	return d/2 + mathrand.N(d)
 }
 
-// once asks one server once. It sets sent when the request may have reached it.
-func (c *Client) once(ctx context.Context, e endpoint, q call, body []byte, sent *atomic.Bool) (*http.Response, error) {
+// tryOnce sends a request to one server. It sets sent if the request may have arrived.
+func (c *Client) tryOnce(ctx context.Context, e endpoint, q call, body []byte, sent *atomic.Bool) (*http.Response, error) {
 	trace := &httptrace.ClientTrace{WroteHeaders: func() { sent.Store(true) }}
 	req, err := http.NewRequestWithContext(httptrace.WithClientTrace(ctx, trace), q.method, e.url(q.path, q.query, q.name), bytes.NewReader(body))
 	if err != nil {
 		return nil, fmt.Errorf("create request: %w", err)
 	}
-	c.header(req, q, len(body) > 0)
+	c.setHeaders(req, q, len(body) > 0)
 	resp, err := e.Http.Do(req)
 	if err != nil {
 		return nil, err
@@ -226,7 +229,7 @@ func (c *Client) once(ctx context.Context, e endpoint, q call, body []byte, sent
 	return resp, nil
 }
 
-func (c *Client) header(req *http.Request, q call, hasBody bool) {
+func (c *Client) setHeaders(req *http.Request, q call, hasBody bool) {
 	if c.token != "" {
 		req.Header.Set("Authorization", "Bearer "+c.token)
 	}
@@ -249,7 +252,7 @@ func (c *Client) header(req *http.Request, q call, hasBody bool) {
 		req.Header.Set(api.HeaderIndex, strconv.FormatUint(q.seen, 10))
 	}
 	if name := assistantOf(req.Context()); name != "" {
-		req.Header.Set(api.HeaderAssistant, url.QueryEscape(name)) // a header takes no Hangul
+		req.Header.Set(api.HeaderAssistant, url.QueryEscape(name)) // headers must be ASCII
 	}
 	if q.from > 0 {
 		req.Header.Set("Range", "bytes="+strconv.FormatInt(q.from, 10)+"-")
@@ -281,7 +284,7 @@ func (d decoder) unmarshal(data []byte, out any) error {
 	return err
 }
 
-// problem makes an *Error of an answer that is not 2xx, also when it is not from cvlab.
+// problem converts a response without a 2xx status to an *Error, even if it is not from cvlab.
 func (d decoder) problem(resp *http.Response) *api.Error {
 	data, err := io.ReadAll(io.LimitReader(resp.Body, 1<<20))
 	e := &api.Error{}

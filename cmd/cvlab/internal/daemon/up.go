@@ -60,6 +60,8 @@ also works, but exposes the token to other users of this machine.`,
 	return c
 }
 
+// runNode runs the node, and starts it again whenever it moves to another cluster. peer is empty
+// unless the user has asked to join one.
 func runNode(ctx context.Context, env *cli.Env, f *config.NodeFlags, peer string) error {
 	o, err := nodeOptions(env, f, peer)
 	if err != nil {
@@ -80,7 +82,7 @@ func runNode(ctx context.Context, env *cli.Env, f *config.NodeFlags, peer string
 		}
 	}
 	if peer != "" {
-		if told, err := JoinRunning(ctx, env.IO, f, o.DataDir, peer); told || err != nil {
+		if isRunning, err := JoinRunning(ctx, env.IO, f, o.DataDir, peer); isRunning || err != nil {
 			return err
 		}
 	}
@@ -89,35 +91,36 @@ func runNode(ctx context.Context, env *cli.Env, f *config.NodeFlags, peer string
 			return err
 		}
 	}
-	var then *node.Rejoin // to be told to the node once it is up
+	var pendingJoin *node.Rejoin // passed to the node once it has started
 	for {
-		err := runOnce(ctx, env.IO, o, f.WithParent, then)
-		again, rejoin := errors.AsType[*node.Rejoin](err)
+		err := runOnce(ctx, env.IO, o, f.WithParent, pendingJoin)
+		rejoin, wantsRejoin := errors.AsType[*node.Rejoin](err)
 		switch {
-		case rejoin:
-			o.Join = again.Peer
-			o.JoinToken = again.Token
+		case wantsRejoin:
+			o.Join = rejoin.Peer
+			o.JoinToken = rejoin.Token
 			o.Replace = true
-			then = nil
+			pendingJoin = nil
 		case errors.Is(err, cluster.ErrMovesOn):
 			fmt.Fprintf(env.Stderr, "cvlab: %v\n", err)
 		case o.Replace && datadir.ReadJoinError(o.DataDir) != "" && ctx.Err() == nil:
-			// The join failed and the old cluster is back: go on in it, as before.
+			// The join has failed and the previous cluster is restored, so continue in that.
 			fmt.Fprintf(env.Stderr, "cvlab: %v; staying in the previous cluster\n", err)
 			o.Join = ""
 			o.JoinToken = ""
 			o.Replace = false
 			if peer != "" {
-				return err // it was this command that wanted to join
+				return err // this command has asked for the join
 			}
-		case errors.Is(err, cluster.ErrOtherMember) && then == nil:
-			// This node was up once before, and is to join now: whether it may is seen when it is up.
-			token, terr := JoinToken(ctx, env.IO, f)
-			if terr != nil {
-				return terr
+		case errors.Is(err, cluster.ErrOtherMember) && pendingJoin == nil:
+			// This node already has a cluster. Only the running node can tell whether it may leave
+			// that.
+			token, tokenErr := JoinToken(ctx, env.IO, f)
+			if tokenErr != nil {
+				return tokenErr
 			}
 			o.Join = ""
-			then = &node.Rejoin{Peer: peer, Token: token}
+			pendingJoin = &node.Rejoin{Peer: peer, Token: token}
 		default:
 			return lastWords(env.IO, local.ExplainPortInUse(err, o.HTTP), o.DataDir)
 		}
@@ -125,8 +128,8 @@ func runNode(ctx context.Context, env *cli.Env, f *config.NodeFlags, peer string
 }
 
 // runOnce runs one node until it ends.
-func runOnce(ctx context.Context, ios *term.IO, o node.Options, withParent bool, then *node.Rejoin) error {
-	if err := offerExample(); err != nil {
+func runOnce(ctx context.Context, ios *term.IO, o node.Options, withParent bool, pendingJoin *node.Rejoin) error {
+	if err := addSelfToPath(); err != nil {
 		return err
 	}
 	opener := node.Opener{Options: o, Say: func(sentence string) { fmt.Fprintf(ios.Stderr, "cvlab: %s\n", term.PlainLines(sentence)) }}
@@ -137,13 +140,13 @@ func runOnce(ctx context.Context, ios *term.IO, o node.Options, withParent bool,
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return n.Run(ctx) })
 	g.Go(func() error {
-		if then == nil {
+		if pendingJoin == nil {
 			return printBanner(ctx, ios, n, !o.NoUI)
 		}
 		if err := n.WaitForLeader(ctx, func(message.Message) {}); err != nil {
-			return nil // it ends before it was ready, and says why itself
+			return nil // the node has stopped, and Run returns the cause
 		}
-		return n.JoinOther(ctx, then.Peer, then.Token)
+		return n.JoinOther(ctx, pendingJoin.Peer, pendingJoin.Token)
 	})
 	if withParent {
 		g.Go(func() error { return endWithParent(ctx) })
@@ -161,9 +164,9 @@ func runOnce(ctx context.Context, ios *term.IO, o node.Options, withParent bool,
 // JoinTimeout bounds how long a running node may take to join another cluster.
 const JoinTimeout = 60 * time.Second
 
-// JoinRunning tells the node that runs on the data directory, if one does, to join a peer's cluster, and waits until it
-// has or says why not.
-func JoinRunning(ctx context.Context, ios *term.IO, f *config.NodeFlags, dir, peer string) (told bool, err error) {
+// JoinRunning asks the node that runs on the data directory, if there is one, to join the cluster
+// of a peer. It waits until the node has joined or failed.
+func JoinRunning(ctx context.Context, ios *term.IO, f *config.NodeFlags, dir, peer string) (isRunning bool, err error) {
 	if !datadir.Locked(dir) {
 		return false, nil
 	}
@@ -199,7 +202,7 @@ func JoinRunning(ctx context.Context, ios *term.IO, f *config.NodeFlags, dir, pe
 		if datadir.ReadJoinError(dir) != "" {
 			return true
 		}
-		c, err := local.Client(dir) // its port may be another one now
+		c, err := local.Client(dir) // the port may have changed
 		if err != nil {
 			return false
 		}
@@ -216,8 +219,9 @@ func JoinRunning(ctx context.Context, ios *term.IO, f *config.NodeFlags, dir, pe
 	return true, nil
 }
 
-// offerExample lets runs find this program, as the last of their PATH: configs of the built-in example name it "cvlab".
-func offerExample() error {
+// addSelfToPath appends the directory of this binary to the PATH of runs, because the configs of
+// the built-in example call it as "cvlab".
+func addSelfToPath() error {
 	if _, err := exec.LookPath("cvlab"); err == nil {
 		return nil
 	}
@@ -250,7 +254,7 @@ func JoinToken(ctx context.Context, ios *term.IO, f *config.NodeFlags) (string, 
 
 var errParentGone = errors.New("the parent process has exited")
 
-// endWithParent returns errParentGone when another process than the one that started this one is its parent.
+// endWithParent returns errParentGone when the process that started this one has exited.
 func endWithParent(ctx context.Context) error {
 	parent := os.Getppid()
 	tick := time.NewTicker(500 * time.Millisecond)

@@ -28,7 +28,7 @@ type Outcome struct {
 	Class   fsm.Class
 	Code    *int
 	Message message.Message
-	Ran     time.Duration // 0 if nobody knows
+	Ran     time.Duration // 0 if unknown
 	Lacks   bool          // as fsm.Finish.Lacks
 	Fault   bool          // as fsm.Finish.Fault
 	Follows bool          // as fsm.Finish.Follows
@@ -44,7 +44,8 @@ var gpuOOM = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?i)(?:cuda|\bhip)(?: error:)? out of memory|OutOfMemoryError: (?:CUDA|HIP)|(?:CUDA|HIP)_?ERROR_?OUT_?OF_?MEMORY|(?:CU|HIP)BLAS_STATUS_ALLOC_FAILED|RESOURCE_EXHAUSTED: Out of memory`)
 })
 
-// Classify turns an exit and the end of the output into an outcome. cancelled says that a cancel was passed on before.
+// Classify derives an outcome from an exit and the end of the output. cancelled is set if the job
+// was told of a cancellation.
 func Classify(x executor.Exit, tail []byte, cancelled bool) Outcome {
 	o := Outcome{Code: &x.Code, Ran: x.EndedAt.Sub(x.StartedAt)}
 	if class, why, ok := shortage.ParseReason(message.Decode(x.Message)); ok { // a guard stopped it
@@ -57,14 +58,14 @@ func Classify(x executor.Exit, tail []byte, cancelled bool) Outcome {
 	}
 	switch x.Reason {
 	case supervisor.ReasonStopped:
-		// Without a cancel it was the machine that stopped it, by going down in order.
+		// Without a cancellation, the machine has stopped it for an orderly shutdown.
 		o.Class = fsm.ClassPreempted
 		o.Message = message.Decode(x.Message)
 		if cancelled {
 			o.Class = fsm.ClassCancelled
 		}
 	case supervisor.ReasonLeaseExpired:
-		// The same class as the leader's, who may have closed it already.
+		// The leader, which may have closed the attempt already, uses the same class.
 		o.Class = fsm.ClassNodeLost
 		o.Message = message.Decode(x.Message)
 	case supervisor.ReasonRevoked:
@@ -88,13 +89,13 @@ func Classify(x executor.Exit, tail []byte, cancelled bool) Outcome {
 
 func (o *Outcome) classifyExit(x executor.Exit, tail []byte, cancelled bool) {
 	sig := unix.Signal(x.Signal)
-	if sig == 0 && x.Code > 128 { // as a shell tells it of its child
+	if sig == 0 && x.Code > 128 { // a shell reports the signal of its child this way
 		sig = unix.Signal(x.Code - 128)
 	}
 	switch {
 	case x.Code == 0 && x.Signal == 0:
 		o.Class = fsm.ClassCompleted
-		o.Message = message.Decode(x.Message) // what was left behind and stopped
+		o.Message = message.Decode(x.Message) // names the leftover processes that were stopped
 	case cancelled:
 		o.Class = fsm.ClassCancelled
 		o.Message = message.New("job.stopped_on_request")
@@ -113,7 +114,7 @@ func (o *Outcome) classifyExit(x executor.Exit, tail []byte, cancelled bool) {
 		o.Class = fsm.ClassUserError
 		o.Message = killed(sig, tail)
 	default:
-		// Whoever shows it says the exit code; what helps is what the program complained of.
+		// Every display has the exit code already, so the message is the program's own error.
 		why := reasonOf(tail)
 		o.Class = fsm.ClassUserError
 		o.Message = message.Plain(why)
@@ -128,7 +129,8 @@ func (o *Outcome) classifyExit(x executor.Exit, tail []byte, cancelled bool) {
 	}
 }
 
-// withMemory says with the second code how much memory the largest process of an attempt had, if that is known.
+// withMemory returns the message withUse, with the memory of the attempt's largest process. If that
+// is unknown, it returns the message code.
 func withMemory(code, withUse string, bytes int64) message.Message {
 	if bytes <= 0 {
 		return message.New(code)
@@ -136,10 +138,10 @@ func withMemory(code, withUse string, bytes int64) message.Message {
 	return message.New(withUse, "used", fmt.Sprintf("%.1f", float64(bytes)/(1<<30)))
 }
 
-// maxLastLine keeps a sentence a sentence; it is stored in the replicated state.
+// maxLastLine limits a line of output that is stored in the replicated state.
 const maxLastLine = 300
 
-// LastLine gives the last line with text in it.
+// LastLine returns the last line that has text.
 func LastLine(tail []byte) string {
 	for _, line := range slices.Backward(terminalLines(tail)) {
 		if text := clipLine(line); text != "" {
@@ -156,12 +158,13 @@ const TailSize = 64 << 10
 // TailLines is how many lines of a failed attempt's output are kept in the state.
 const TailLines = 50
 
-// LastLines gives the last lines, at most so many and so many bytes. A line that does not fit ends them.
-func LastLines(tail []byte, lines, most int) string {
+// LastLines returns the last lines, within a limit of lines and of bytes. It omits a line that does
+// not fit, and all before it.
+func LastLines(tail []byte, maxLines, maxBytes int) string {
 	var kept []string
 	for _, line := range slices.Backward(terminalLines(bytes.TrimRight(tail, "\r\n"))) {
-		most -= len(line) + 1
-		if most < 0 || len(kept) == lines {
+		maxBytes -= len(line) + 1
+		if maxBytes < 0 || len(kept) == maxLines {
 			break
 		}
 		kept = append(kept, line)
@@ -170,7 +173,8 @@ func LastLines(tail []byte, lines, most int) string {
 	return strings.Join(kept, "\n")
 }
 
-// terminalLines gives the lines as a terminal would show them: what a carriage return overwrote is gone.
+// terminalLines returns the lines as a terminal would show them, without the text that a carriage
+// return overwrote.
 func terminalLines(tail []byte) []string {
 	var lines []string
 	for line := range bytes.SplitSeq(tail, []byte("\n")) {
@@ -184,7 +188,7 @@ var escape = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`\x1b\[[0-9;:?<=>]*[ -/]*[@-~]|\x1b\][^\x07\x1b]*(?:\x07|\x1b\\)`)
 })
 
-// stripControl takes terminal colours, titles and other control characters out.
+// stripControl removes terminal colors, titles and other control characters.
 func stripControl(s string) string {
 	return strings.Map(func(r rune) rune {
 		if (r < ' ' && r != '\t' && r != '\r') || r == 0x7f {
@@ -194,7 +198,8 @@ func stripControl(s string) string {
 	}, escape().ReplaceAllString(s, ""))
 }
 
-// OfInteractive judges the end of what somebody worked in: a shell ends with the code of whatever was typed last, and they have seen it.
+// OfInteractive returns the outcome for an interactive run. A shell exits with the code of its last
+// command, which the user has seen, so that is no failure.
 func (o Outcome) OfInteractive() Outcome {
 	if o.Class == fsm.ClassUserError {
 		o.Class = fsm.ClassCompleted
@@ -204,8 +209,8 @@ func (o Outcome) OfInteractive() Outcome {
 	return o
 }
 
-// Outgrown is the reason with which to kill an attempt that uses more than its share of a GPU. The exit record keeps it, so the attempt is
-// reported as out of GPU memory also by a later daemon.
+// Outgrown returns the reason for killing an attempt that uses more than its share of a GPU. The
+// exit record keeps it, so that even a restarted daemon reports the attempt as out of GPU memory.
 func Outgrown(used, share uint64) message.Message {
 	gib := func(bytes uint64, round func(float64) float64) string {
 		return strconv.FormatFloat(round(float64(bytes)/(1<<30)*100)/100, 'f', -1, 64)

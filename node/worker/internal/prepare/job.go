@@ -18,14 +18,16 @@ import (
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/script"
 )
 
-// torchrun is the launcher that starts a process per GPU; the other is none.
+// torchrun is the launcher that starts one process for each GPU.
 const torchrun = "torchrun"
 
-// stopGrace is the time between SIGTERM and SIGKILL: enough to write a checkpoint of a few GB to a local disk.
+// stopGrace is the time between SIGTERM and SIGKILL. It suffices to write a checkpoint of a few GB
+// to a local disk.
 const stopGrace = 30 * time.Second
 
-// job makes the attempt's run directory and says what to run in it; meeting says where its processes find each other.
-func (p *Preparer) job(ctx context.Context, o hook.Request, meeting *hook.Rendezvous) (executor.Job, error) {
+// job creates the attempt's run directory, and returns the job to run in it. rendezvous is where
+// the processes of the attempt find each other.
+func (p *Preparer) job(ctx context.Context, o hook.Request, rendezvous *hook.Rendezvous) (executor.Job, error) {
 	if err := p.mayRunKit(o.Person, &o.Spec); err != nil {
 		return executor.Job{}, err
 	}
@@ -39,8 +41,8 @@ func (p *Preparer) job(ctx context.Context, o hook.Request, meeting *hook.Rendez
 		return executor.Job{}, err
 	}
 	// Rank 0 must report the port again if its daemon restarts before the report is acknowledged.
-	if meeting != nil && meeting.Nodes > 1 {
-		if err := p.Dirs.WriteNote(o.Attempt.Experiment, o.Attempt.Number, layout.GangNote, meeting); err != nil {
+	if rendezvous != nil && rendezvous.Nodes > 1 {
+		if err := p.Dirs.WriteNote(o.Attempt.Experiment, o.Attempt.Number, layout.GangNote, rendezvous); err != nil {
 			return executor.Job{}, err
 		}
 	}
@@ -51,7 +53,7 @@ func (p *Preparer) job(ctx context.Context, o hook.Request, meeting *hook.Rendez
 	if o.Spec.Env, err = spec.Environ(&o.Spec, o.Experiment.Ordinal, dir); err != nil {
 		return executor.Job{}, err
 	}
-	env := p.environment(ctx, o, dir, meeting)
+	env := p.environment(ctx, o, dir, rendezvous)
 	if err := p.addSecrets(env, o); err != nil {
 		return executor.Job{}, err
 	}
@@ -70,7 +72,8 @@ func (p *Preparer) job(ctx context.Context, o hook.Request, meeting *hook.Rendez
 	}, nil
 }
 
-// addSecrets adds the secrets of the person and the project. What the submission says itself is stronger.
+// addSecrets adds the secrets of the user and the project. Variables of the submission take
+// precedence.
 func (p *Preparer) addSecrets(env map[string]string, o hook.Request) error {
 	if p.cfg.Secrets == nil {
 		return nil
@@ -80,23 +83,25 @@ func (p *Preparer) addSecrets(env map[string]string, o hook.Request) error {
 		return hook.NotHere(err)
 	}
 	for name, value := range secrets {
-		if _, said := o.Spec.Env[name]; !said {
+		if _, isRequested := o.Spec.Env[name]; !isRequested {
 			env[name] = value
 		}
 	}
 	return nil
 }
 
-// config gives the text of an attempt's config. The next attempt is mostly of the same sweep, whose lists may have thousands of values.
+// config returns the text of an attempt's config. It reuses the parsed grid, because the next
+// attempt is usually of the same sweep, whose lists may have thousands of values.
 func (p *Preparer) config(o hook.Request) (string, error) {
-	grid, kept := p.grids.Get().(*spec.Grid)
-	if !kept {
+	grid, isReused := p.grids.Get().(*spec.Grid)
+	if !isReused {
 		grid = new(spec.Grid)
 	}
 	defer p.grids.Put(grid)
 	return grid.Render(&o.Spec, o.Experiment.Ordinal, spec.Handed{CPU: len(o.Attempt.GPUs) == 0})
 }
 
+// argv writes the attempt's config into dir, and returns its command.
 func (p *Preparer) argv(o hook.Request, dir string) ([]string, error) {
 	s := &o.Spec
 	if s.Config != "" {
@@ -125,7 +130,7 @@ func (p *Preparer) argv(o hook.Request, dir string) ([]string, error) {
 		return argv, nil
 	}
 	kit := p.cfg.Kit.forSpec(s, filepath.Join(dir, layout.CodeDir))
-	if s.Code == "" { // the data of shipped code is linked when it is there
+	if s.Code == "" { // shipped code gets its link after it is unpacked
 		if err := p.Dirs.LinkData(o.Person.Rights(), dir, kit.Dir); err != nil {
 			return nil, err
 		}
@@ -137,8 +142,9 @@ func (p *Preparer) argv(o hook.Request, dir string) ([]string, error) {
 	return argv, err
 }
 
-// giveAccess lets the program of an attempt ask this node in the name of its person. The token lies in a file and not in a variable, since many
-// programs print their environment, and everybody reads their output.
+// giveAccess lets an attempt's program call this node on behalf of its user. The token is in a
+// file, not in a variable, because many programs print their environment, and other users can read
+// the output.
 func (p *Preparer) giveAccess(attempt fsm.Token, dir string, env map[string]string) error {
 	if p.cfg.AccessToken == nil {
 		return nil
@@ -156,7 +162,7 @@ func (p *Preparer) giveAccess(attempt fsm.Token, dir string, env map[string]stri
 	return nil
 }
 
-// dropAccess removes the token of an attempt that has ended, which is worth nothing by then.
+// dropAccess removes the token of an attempt that has ended. The token is no longer valid by then.
 func (p *Preparer) dropAccess(ctx context.Context, token fsm.Token, dir string) {
 	err := os.Remove(filepath.Join(dir, runs.TokenFile))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -52,6 +52,7 @@ func (s *Handlers) Act(action string) func(http.ResponseWriter, *http.Request) e
 	}
 }
 
+// Bulk applies an action to the experiments that a request lists or selects.
 func (s *Handlers) Bulk(w http.ResponseWriter, r *http.Request, b api.BulkRequest) error {
 	ids, err := s.selected(r, b)
 	if err != nil {
@@ -60,10 +61,11 @@ func (s *Handlers) Bulk(w http.ResponseWriter, r *http.Request, b api.BulkReques
 	return s.change(w, r, b, ids)
 }
 
+// change commits an action on experiments, and responds with those that it has changed.
 func (s *Handlers) change(w http.ResponseWriter, r *http.Request, b api.BulkRequest, ids []uint64) error {
 	c, err := s.command(b, ids, handler.CallerOf(r).User)
 	if err == nil {
-		err = withinRights(s.View(r), r, c)
+		err = restrictToRights(s.View(r), r, c)
 	}
 	if err != nil {
 		return err
@@ -115,28 +117,28 @@ func (s *Handlers) Repeated(w http.ResponseWriter, _ *http.Request, res fsm.Resu
 
 // unchanged returns the named experiments that are not in changed.
 func unchanged(v fsm.View, named, changed []uint64) []api.Unchanged {
-	was := make(map[uint64]bool, len(changed))
+	isChanged := make(map[uint64]bool, len(changed))
 	for _, id := range changed {
-		was[id] = true
+		isChanged[id] = true
 	}
-	left := []api.Unchanged{}
+	list := []api.Unchanged{}
 	for _, id := range named {
-		if was[id] {
+		if isChanged[id] {
 			continue
 		}
 		x := api.Unchanged{ID: id}
 		if e := v.Experiment(id); e != nil {
 			x.Status = &e.Status
 		}
-		left = append(left, x)
+		list = append(list, x)
 	}
-	return left
+	return list
 }
 
-// signed returns the reason to record for a cancel or a hold. by names the user who asks. The state
+// attributed returns the reason to record for a cancel or a hold. by names the user who asks. The state
 // records that by itself only without a reason, so it is added to a person's own words if they
 // concern somebody else's experiment.
-func (s *Handlers) signed(reason, by message.Message, user string, ids []uint64) message.Message {
+func (s *Handlers) attributed(reason, by message.Message, user string, ids []uint64) message.Message {
 	view := s.Cluster.State().View()
 	ofOther := func(id uint64) bool {
 		e := view.Experiment(id)
@@ -156,7 +158,7 @@ func (s *Handlers) command(b api.BulkRequest, ids []uint64, user string) (fsm.Co
 	switch b.Action {
 	case "cancel":
 		by := fsm.CancelledBy(user)
-		return &fsm.Cancel{Experiments: ids, Reason: s.signed(b.Reason, by, user, ids)}, nil
+		return &fsm.Cancel{Experiments: ids, Reason: s.attributed(b.Reason, by, user, ids)}, nil
 	case "retry":
 		if b.Resume != "" && b.Resume != fsm.ResumeInPlace && b.Resume != fsm.ResumeClean {
 			return nil, api.NewError(http.StatusBadRequest, message.New("resume.mode_invalid", "value", fmt.Sprintf("%.40s", b.Resume)), message.New("resume.hint_option"))
@@ -169,7 +171,7 @@ func (s *Handlers) command(b api.BulkRequest, ids []uint64, user string) (fsm.Co
 		return c, addRetryOptions(s.Cluster.State().View(), c, b.RetryOptions)
 	case "hold":
 		by := message.New("state.held_by", "user", user)
-		return &fsm.Hold{Experiments: ids, Reason: s.signed(b.Reason, by, user, ids)}, nil
+		return &fsm.Hold{Experiments: ids, Reason: s.attributed(b.Reason, by, user, ids)}, nil
 	case "release":
 		return &fsm.Release{Experiments: ids}, nil
 	case "patch":
@@ -209,8 +211,9 @@ func (s *Handlers) editForOlder(c *fsm.Annotate) error {
 	return nil
 }
 
-// withinRights restricts a reordering to what the caller may do to other users' experiments.
-func withinRights(v fsm.View, r *http.Request, c fsm.Command) error {
+// restrictToRights restricts a command to the places and priorities that the caller may use, or
+// returns an error.
+func restrictToRights(v fsm.View, r *http.Request, c fsm.Command) error {
 	if handler.MayPassOthers(v, handler.CallerOf(r)) {
 		return nil
 	}

@@ -77,7 +77,7 @@ func (s *Base) AsProblem(r *http.Request, err error) *api.Error {
 	}
 	key := r.Header.Get(api.HeaderKey)
 	if trouble, ok := errors.AsType[*cluster.TroubleError](err); ok {
-		return troubled(trouble, key)
+		return problemOfTrouble(trouble, key)
 	}
 	switch {
 	case errors.Is(err, cluster.ErrUnknown):
@@ -99,9 +99,9 @@ func (s *Base) AsProblem(r *http.Request, err error) *api.Error {
 	return api.NewError(http.StatusInternalServerError, message.New("api.internal_error"), message.New("api.see_log"))
 }
 
-// troubled converts a cluster error to a response with the cluster's own message, which names the
+// problemOfTrouble converts a cluster error to a response with the cluster's own message, which names the
 // responsible machines.
-func troubled(e *cluster.TroubleError, key string) *api.Error {
+func problemOfTrouble(e *cluster.TroubleError, key string) *api.Error {
 	switch {
 	case errors.Is(e, cluster.ErrUnknown):
 		return api.NewOutcomeUnknown(key, message.All([]message.Message{e.Sentence, message.New("api.outcome_unknown_detail")}))
@@ -132,8 +132,8 @@ func refusal(res fsm.Result) *api.Error {
 	return api.NewError(cmp.Or(status, http.StatusInternalServerError), res.Message)
 }
 
-// whereListed returns a hint on how to list the possible targets of a command.
-func whereListed(c fsm.Command) message.Message {
+// listHint returns a hint on how to list the possible targets of a command.
+func listHint(c fsm.Command) message.Message {
 	switch c.Kind() {
 	case "cancel", "retry", "hold", "release", "annotate", "move":
 		return message.New("api.list_experiments")
@@ -191,7 +191,7 @@ func (s *Base) Propose(w http.ResponseWriter, r *http.Request, e fsm.Entry) (fsm
 	if err != nil {
 		if errors.Is(err, cluster.ErrUnknown) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
 			if trouble, ok := errors.AsType[*cluster.TroubleError](err); ok {
-				return res, troubled(trouble, e.Key)
+				return res, problemOfTrouble(trouble, e.Key)
 			}
 			return res, api.NewOutcomeUnknown(e.Key, message.New("api.outcome_unknown_detail"))
 		}
@@ -199,14 +199,14 @@ func (s *Base) Propose(w http.ResponseWriter, r *http.Request, e fsm.Entry) (fsm
 	}
 	w.Header().Set(api.HeaderIndex, strconv.FormatUint(res.Index, 10))
 	if res.Refused() {
-		no := refusal(res)
+		problem := refusal(res)
 		if res.Code == fsm.NotFound {
-			no.Hint = no.Codes.Say("hint", whereListed(e.Command))
+			problem.Hint = problem.Codes.Say("hint", listHint(e.Command))
 		}
 		if res.Code == fsm.Outdated {
-			no.Hint = no.Codes.Say("hint", message.New("api.read_before_edit"))
+			problem.Hint = problem.Codes.Say("hint", message.New("api.read_before_edit"))
 		}
-		return res, no
+		return res, problem
 	}
 	return res, nil
 }

@@ -53,8 +53,8 @@ func NewFiles(base *handler.Base, gate *runaccess.Gate, originOf OriginOf) *File
 	return &Files{access: access{base, gate}, originOf: originOf}
 }
 
-// asked identifies the attempt that a request refers to.
-type asked struct {
+// attemptQuery identifies the attempt that a request refers to.
+type attemptQuery struct {
 	presenter *present.Presenter
 	e         *fsm.Experiment
 	number    int          // requested attempt; 0 for the newest
@@ -62,8 +62,8 @@ type asked struct {
 	rank      int
 }
 
-func askedAttempt(v fsm.View, r *http.Request) (asked, error) {
-	q := asked{presenter: present.New(v)}
+func parseAttemptQuery(v fsm.View, r *http.Request) (attemptQuery, error) {
+	q := attemptQuery{presenter: present.New(v)}
 	var err error
 	if q.e, err = handler.ExperimentOf(q.presenter.View, r); err != nil {
 		return q, err
@@ -78,37 +78,37 @@ func askedAttempt(v fsm.View, r *http.Request) (asked, error) {
 	return q, nil
 }
 
-// askedFiles is like asked, but also selects one machine of a gang by rank.
-func (s *Files) askedFiles(r *http.Request) (asked, error) {
-	q, err := askedAttempt(s.View(r), r)
+// parseFilesQuery is like parseAttemptQuery, but also selects one machine of a gang by rank.
+func (s *Files) parseFilesQuery(r *http.Request) (attemptQuery, error) {
+	q, err := parseAttemptQuery(s.View(r), r)
 	if err == nil && q.attempt != nil {
 		q.rank, err = handler.BoundedInt(r.URL.Query(), "rank", 0, 0, len(q.attempt.Parts())-1)
 	}
 	return q, err
 }
 
-func (q asked) run() runs.Ref { return runs.OfRank(q.attempt, q.rank) }
+func (q attemptQuery) run() runs.Ref { return runs.OfRank(q.attempt, q.rank) }
 
 // onRank returns the same request for another machine of the attempt.
-func (q asked) onRank(rank int) asked {
+func (q attemptQuery) onRank(rank int) attemptQuery {
 	q.rank = rank
 	return q
 }
 
 // node returns the machine that has the requested run directory.
-func (q asked) node() (id, name string) {
+func (q attemptQuery) node() (id, name string) {
 	id = q.run().Node
 	return id, q.presenter.NodeName(id)
 }
 
 // isMember reports whether the machine of the requested run is still in the cluster.
-func (q asked) isMember() bool {
+func (q attemptQuery) isMember() bool {
 	n := q.presenter.View.Node(q.run().Node)
 	return n != nil && !n.Removed
 }
 
 // missingNote introduces a list of missing files.
-func (q asked) missingNote(lost bool) message.Message {
+func (q attemptQuery) missingNote(lost bool) message.Message {
 	id, name := q.node()
 	if lost && q.isMember() {
 		return message.New("api.missing_on_disk", "node", name)
@@ -121,7 +121,7 @@ func (q asked) missingNote(lost bool) message.Message {
 
 // List lists the files of an attempt.
 func (s *Files) List(w http.ResponseWriter, r *http.Request) error {
-	q, err := s.askedFiles(r)
+	q, err := s.parseFilesQuery(r)
 	if err != nil {
 		return err
 	}
@@ -175,7 +175,9 @@ func (s *Files) List(w http.ResponseWriter, r *http.Request) error {
 	out.Next = page.Next
 	out.Passed = page.Omitted
 	out.Source = cmp.Or(q.presenter.NodeName(page.Source), page.Source)
-	if len(page.Files)+len(page.Missing) == 0 && cursor == "" && page.Source != "" && page.Source != id && q.isMember() {
+	isEmpty := len(page.Files)+len(page.Missing) == 0 && cursor == ""
+	isFromCopy := page.Source != "" && page.Source != id
+	if isEmpty && isFromCopy && q.isMember() {
 		out.Note = out.Codes.Say("note", message.New("api.files_not_copied", "node", name))
 	}
 	published := q.presenter.View.Checkpoints(q.e.ID)
@@ -240,7 +242,7 @@ func kindOf(file string, published []*fsm.Checkpoint) string {
 // Get serves one file, always as a download and never for display, because runs can write anything,
 // including HTML with scripts.
 func (s *Files) Get(w http.ResponseWriter, r *http.Request) error {
-	q, err := s.askedFiles(r)
+	q, err := s.parseFilesQuery(r)
 	if err != nil {
 		return err
 	}
@@ -262,7 +264,7 @@ func (s *Files) Get(w http.ResponseWriter, r *http.Request) error {
 	return err
 }
 
-func (s *Files) send(w http.ResponseWriter, r *http.Request, q asked, name string) error {
+func (s *Files) send(w http.ResponseWriter, r *http.Request, q attemptQuery, name string) error {
 	control := http.NewResponseController(w)
 	_ = control.SetReadDeadline(time.Time{})
 	if r.URL.Query().Has("sha256") {
@@ -294,7 +296,7 @@ func filePath(r *http.Request) (string, error) {
 	return name, nil
 }
 
-func (s *Files) fileError(r *http.Request, q asked, file string, err error) error {
+func (s *Files) fileError(r *http.Request, q attemptQuery, file string, err error) error {
 	if refusal := Refusal(err); refusal != nil {
 		return refusal
 	}
@@ -317,7 +319,7 @@ func (s *Files) fileError(r *http.Request, q asked, file string, err error) erro
 	return s.NotNow(r, err, message.New("api.file_unavailable", "node", node))
 }
 
-func (s *Files) fileSum(w http.ResponseWriter, r *http.Request, q asked, file string) error {
+func (s *Files) fileSum(w http.ResponseWriter, r *http.Request, q attemptQuery, file string) error {
 	from, err := handler.BoundedInt(r.URL.Query(), "from", 0, 0, 1<<62)
 	if err != nil {
 		return err

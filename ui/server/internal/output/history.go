@@ -45,7 +45,7 @@ func named(h api.History, n *fsm.Node) api.History {
 
 // System gives what a run's cards and machine did in its time.
 func (s *Metrics) System(w http.ResponseWriter, r *http.Request) error {
-	q, err := askedAttempt(s.View(r), r)
+	q, err := parseAttemptQuery(s.View(r), r)
 	if err != nil {
 		return err
 	}

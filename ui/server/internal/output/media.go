@@ -27,7 +27,7 @@ const (
 
 // Media lists an experiment's series of images, videos, audio files, HTML pages and tables.
 func (s *Files) Media(w http.ResponseWriter, r *http.Request) error {
-	q, err := s.askedFiles(r)
+	q, err := s.parseFilesQuery(r)
 	if err != nil {
 		return err
 	}
@@ -46,13 +46,13 @@ func (s *Files) CompareMedia(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	all := make([]asked, len(ids))
+	all := make([]attemptQuery, len(ids))
 	for i, id := range ids {
 		e, err := handler.Readable(v, id)
 		if err != nil {
 			return err
 		}
-		all[i] = asked{presenter: present.New(v), e: e, attempt: v.Attempt(e.Token)}
+		all[i] = attemptQuery{presenter: present.New(v), e: e, attempt: v.Attempt(e.Token)}
 	}
 	out := api.MediaComparison{Runs: make([]api.Media, len(ids))}
 	var g sync.WaitGroup
@@ -70,7 +70,7 @@ func (s *Files) CompareMedia(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusOK, out)
 }
 
-func (s *Files) mediaOf(r *http.Request, q asked) (api.Media, error) {
+func (s *Files) mediaOf(r *http.Request, q attemptQuery) (api.Media, error) {
 	series, out, err := s.series(r, q, true)
 	if len(series) > maxSeries {
 		out.Note = out.Codes.Say("note", message.New("media.many_series", "limit", maxSeries, "series", len(series)))
@@ -83,7 +83,7 @@ func (s *Files) mediaOf(r *http.Request, q asked) (api.Media, error) {
 
 // series returns the series of the requested attempt, or else those of the newest attempt joined
 // with earlier ones. out is the response without its series.
-func (s *Files) series(r *http.Request, q asked, refresh bool) (series []*media.Series, out api.Media, err error) {
+func (s *Files) series(r *http.Request, q attemptQuery, refresh bool) (series []*media.Series, out api.Media, err error) {
 	out = api.Media{Experiment: q.e.ID, Series: []api.MediaSeries{}}
 	if q.attempt == nil {
 		return nil, out, nil
@@ -125,7 +125,7 @@ func (s *Files) series(r *http.Request, q asked, refresh bool) (series []*media.
 
 // MediaFiles lists the files of one series, optionally filtered by step or by sample.
 func (s *Files) MediaFiles(w http.ResponseWriter, r *http.Request) error {
-	q, err := s.askedFiles(r)
+	q, err := s.parseFilesQuery(r)
 	if err != nil {
 		return err
 	}

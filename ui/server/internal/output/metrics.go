@@ -35,7 +35,7 @@ type Metrics struct {
 
 // Get serves the series of one experiment.
 func (s *Metrics) Get(w http.ResponseWriter, r *http.Request) error {
-	of, err := askedAttempt(s.View(r), r)
+	of, err := parseAttemptQuery(s.View(r), r)
 	if err != nil {
 		return err
 	}

@@ -38,8 +38,8 @@ func NewReportSource(files *Files, charts curves.Charts, r *http.Request, v fsm.
 	return ReportSource{files: files, charts: charts, request: r, view: v}
 }
 
-func (s ReportSource) asked(e *fsm.Experiment, number int) asked {
-	return asked{presenter: present.New(s.view), e: e, number: number, attempt: attemptOf(s.view, e, number)}
+func (s ReportSource) asked(e *fsm.Experiment, number int) attemptQuery {
+	return attemptQuery{presenter: present.New(s.view), e: e, number: number, attempt: attemptOf(s.view, e, number)}
 }
 
 // Series implements report.Source.

@@ -76,7 +76,7 @@ func WithoutTicket(path string) string {
 
 // Sandbox responds with the URL at which a frame can display an HTML file.
 func (s *Files) Sandbox(w http.ResponseWriter, r *http.Request) error {
-	q, err := s.askedFiles(r)
+	q, err := s.parseFilesQuery(r)
 	if err != nil {
 		return err
 	}
@@ -121,18 +121,18 @@ func (s *Files) Sandboxed(w http.ResponseWriter, r *http.Request) error {
 
 // holder returns the request with the ticket's holder as its caller, and the attempt that the
 // ticket is for.
-func (s *Files) holder(r *http.Request) (*http.Request, asked, error) {
+func (s *Files) holder(r *http.Request) (*http.Request, attemptQuery, error) {
 	ended := api.NewError(http.StatusForbidden, message.New("media.sandbox_ended"))
 	x, ok := s.tickets.read(r, handler.PathValue(r, "ticket"))
 	if !ok {
-		return r, asked{}, ended
+		return r, attemptQuery{}, ended
 	}
 	access := s.Cluster.State().View().AccessByID(x.Access)
 	if access == nil || access.Expired(s.Cluster.Now()) {
-		return r, asked{}, ended
+		return r, attemptQuery{}, ended
 	}
 	r = handler.WithCaller(r, handler.Caller{User: access.User, Role: access.Role, Access: access})
-	q := asked{presenter: present.New(s.View(r)), number: x.Attempt, rank: x.Rank}
+	q := attemptQuery{presenter: present.New(s.View(r)), number: x.Attempt, rank: x.Rank}
 	var err error
 	if q.e, err = handler.Readable(q.presenter.View, x.Experiment); err != nil {
 		return r, q, err

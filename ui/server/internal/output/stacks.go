@@ -34,7 +34,7 @@ func NewStacks(base *handler.Base, gate *runaccess.Gate, source StackSource) *St
 // Get returns the current stacks of a running attempt, or those that were saved when it stalled.
 func (s *Stacks) Get(w http.ResponseWriter, r *http.Request) error {
 	v := s.View(r)
-	q, err := askedAttempt(v, r)
+	q, err := parseAttemptQuery(v, r)
 	if err != nil {
 		return err
 	}

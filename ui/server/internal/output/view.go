@@ -27,7 +27,7 @@ const (
 )
 
 // open opens the requested file if the caller may read it and fits accepts its type.
-func (s *Files) open(r *http.Request, q asked, fits func(name string) bool) (*runs.Reader, error) {
+func (s *Files) open(r *http.Request, q attemptQuery, fits func(name string) bool) (*runs.Reader, error) {
 	name, err := filePath(r)
 	if err != nil {
 		return nil, err
@@ -48,7 +48,7 @@ func (s *Files) open(r *http.Request, q asked, fits func(name string) bool) (*ru
 // ViewFile serves a file with its media type for display in a browser. With the size parameter, it
 // serves a thumbnail of an image.
 func (s *Files) ViewFile(w http.ResponseWriter, r *http.Request) error {
-	q, err := s.askedFiles(r)
+	q, err := s.parseFilesQuery(r)
 	if err != nil {
 		return err
 	}
@@ -113,7 +113,7 @@ func beginsAsUTF8(f *runs.Reader) bool {
 // Table serves rows of a CSV or TSV file, and the confusion matrix and precision-recall curves that
 // it contains.
 func (s *Files) Table(w http.ResponseWriter, r *http.Request) error {
-	q, err := s.askedFiles(r)
+	q, err := s.parseFilesQuery(r)
 	if err != nil {
 		return err
 	}

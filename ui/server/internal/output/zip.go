@@ -23,7 +23,7 @@ import (
 // missing, its name and a header say so, and MISSING.txt lists them. Unless the request names a
 // rank, the archive has the files of all machines.
 func (s *Files) Zip(w http.ResponseWriter, r *http.Request) error {
-	q, err := s.askedFiles(r)
+	q, err := s.parseFilesQuery(r)
 	if err != nil {
 		return err
 	}
@@ -67,7 +67,7 @@ type zipListing struct {
 	ranks map[string]int // by path
 }
 
-func (s *Files) listAll(r *http.Request, q asked) (zipListing, error) {
+func (s *Files) listAll(r *http.Request, q attemptQuery) (zipListing, error) {
 	all := zipListing{Page: runs.Page{Lost: true}, ranks: map[string]int{}}
 	for page, err := range runaccess.ListRanks(r.Context(), s.files(r.Context()), q.attempt, MaxFiles) {
 		if err != nil {
@@ -87,7 +87,7 @@ func (s *Files) listAll(r *http.Request, q asked) (zipListing, error) {
 }
 
 // below returns the part of a listing that is in a directory, which may be a link.
-func (s *Files) below(r *http.Request, q asked, all runs.Page, dir string) runs.Page {
+func (s *Files) below(r *http.Request, q attemptQuery, all runs.Page, dir string) runs.Page {
 	dir = strings.TrimSuffix(dir, "/")
 	if target, err := s.files(r.Context()).Resolve(r.Context(), q.run(), dir); err == nil {
 		dir = target
@@ -97,7 +97,7 @@ func (s *Files) below(r *http.Request, q asked, all runs.Page, dir string) runs.
 	return all
 }
 
-func (s *Files) writeZip(w io.Writer, r *http.Request, q asked, dir string, all zipListing) error {
+func (s *Files) writeZip(w io.Writer, r *http.Request, q attemptQuery, dir string, all zipListing) error {
 	z := zip.NewWriter(w)
 	// Checkpoints and images do not compress. Stored entries of unknown length would work, but some
 	// unzip programs reject them.
@@ -142,7 +142,7 @@ func addMissing(z *zip.Writer, note message.Message, files []runs.File) error {
 
 // addFile adds a file to the archive. It skips files that the caller may not read, files that the
 // run has since removed, and names that would escape the directory on Windows.
-func (s *Files) addFile(z *zip.Writer, r *http.Request, q asked, dir, name string) error {
+func (s *Files) addFile(z *zip.Writer, r *http.Request, q attemptQuery, dir, name string) error {
 	if !fs.ValidPath(strings.ReplaceAll(name, `\`, "/")) {
 		return nil
 	}

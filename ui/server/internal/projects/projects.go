@@ -32,10 +32,12 @@ type Handlers struct {
 	Gate *runaccess.Gate
 }
 
+// List responds with the summaries of all projects.
 func (s *Handlers) List(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusOK, api.ProjectsAnswer{Projects: s.overviews(r, "")})
 }
 
+// Get responds with the summary of one project. A project without runs exists if it has settings.
 func (s *Handlers) Get(w http.ResponseWriter, r *http.Request) error {
 	name := mux.Vars(r)["name"]
 	if handler.Flag(r, "brief") {
@@ -48,7 +50,7 @@ func (s *Handlers) Get(w http.ResponseWriter, r *http.Request) error {
 		}
 		found = append(found, s.brief(r, name))
 	}
-	handler.SetEditTag(w, s.saidOf(r, name))
+	handler.SetEditTag(w, s.settingsOf(r, name))
 	return handler.Answer(w, http.StatusOK, found[0])
 }
 
@@ -97,7 +99,7 @@ func (s *Handlers) Patch(w http.ResponseWriter, r *http.Request, p api.ProjectPa
 	c := &fsm.SetProject{Name: name, Metric: p.Metric, Goal: (*fsm.Goal)(p.Goal), Notes: p.Notes, Environment: p.Environment}
 	c.For = s.scorer(r, name)
 	scoring := s.scoringOf(r, name)
-	rules, err := patchRules(c, p, scoring, s.saidOf(r, name))
+	rules, err := patchRules(c, p, scoring, s.settingsOf(r, name))
 	if err != nil {
 		return err
 	}
@@ -106,9 +108,9 @@ func (s *Handlers) Patch(w http.ResponseWriter, r *http.Request, p api.ProjectPa
 		return err
 	}
 	completeOwnGoal(c, scoring)
-	said := api.Patch{Tags: p.Tags, Notes: p.Notes, AddTags: p.AddTags, RemoveTags: p.RemoveTags, OnResume: p.OnResume}
-	if said != (api.Patch{}) {
-		edit, err := handler.ParsePatch(&said, nil) // applies the same limits
+	settings := api.Patch{Tags: p.Tags, Notes: p.Notes, AddTags: p.AddTags, RemoveTags: p.RemoveTags, OnResume: p.OnResume}
+	if settings != (api.Patch{}) {
+		edit, err := handler.ParsePatch(&settings, nil) // applies the same limits
 		if err != nil {
 			return err
 		}
@@ -136,7 +138,7 @@ func (s *Handlers) Patch(w http.ResponseWriter, r *http.Request, p api.ProjectPa
 	if _, err := s.CommitAndApply(w, r, c); err != nil {
 		return err
 	}
-	handler.SetEditTag(w, s.saidOf(r, name))
+	handler.SetEditTag(w, s.settingsOf(r, name))
 	project := append(s.overviews(r, name), s.brief(r, name))[0]
 	if len(rules) > 0 {
 		project.Preview = new(s.preview(r, s.View(r), api.RulesRequest{Project: name, Rules: c.AddRules}, rules))
@@ -197,7 +199,7 @@ func (s *Handlers) overviews(r *http.Request, only string) []api.Project {
 // experiment. If only is set, it returns just that project. The goals are those that apply to the
 // runs of user.
 func projects(view fsm.View, only, user string, now time.Time) []api.Project {
-	by := map[string]*summary{}
+	byName := map[string]*summary{}
 	presenter := present.New(view)
 	expiries := view.Expiries()
 	readings := view.Readings()
@@ -205,18 +207,18 @@ func projects(view fsm.View, only, user string, now time.Time) []api.Project {
 		if e.Hidden || (only != "" && e.Project != only) {
 			continue
 		}
-		p := by[e.Project]
+		p := byName[e.Project]
 		if p == nil {
 			p = newSummary(presenter, e, user)
 			p.expiries = expiries
 			p.readings = readings
-			by[e.Project] = p
+			byName[e.Project] = p
 		}
 		p.add(e, now)
 	}
-	out := make([]api.Project, 0, len(by))
+	out := make([]api.Project, 0, len(byName))
 	disks := view.Disks()
-	for _, p := range by {
+	for _, p := range byName {
 		if !view.HidesProject(p.Name) {
 			p.DiskBytes += disks[fsm.Subject{Project: p.Name}].Code
 		}
@@ -241,13 +243,13 @@ func newSummary(presenter *present.Presenter, first *fsm.Experiment, user string
 	p.scoring = presenter.View.Scoring(presenter.View.Scope(first.Project, user))
 	p.Metric = p.scoring.Metric
 	p.Goal = string(p.scoring.Goal)
-	if said := presenter.View.Project(first.Project); said != nil {
-		p.Tags = api.NonNil(said.Tags)
-		p.Notes = said.Notes
-		p.Keep = present.KeepWords(said.Keep)
-		p.Private = said.Private
-		p.Readers = api.NonNil(said.Readers)
-		p.Owner = said.Owner
+	if settings := presenter.View.Project(first.Project); settings != nil {
+		p.Tags = api.NonNil(settings.Tags)
+		p.Notes = settings.Notes
+		p.Keep = present.KeepWords(settings.Keep)
+		p.Private = settings.Private
+		p.Readers = api.NonNil(settings.Readers)
+		p.Owner = settings.Owner
 	}
 	return p
 }
@@ -324,12 +326,13 @@ func (p *summary) rank() {
 	}
 }
 
-// editProjectForOlder is like editForOlder for a project.
+// editProjectForOlder emulates an edit for a cluster with an older state version: this node checks
+// the ETag and computes the tags from its own replica.
 func (s *Handlers) editProjectForOlder(r *http.Request, c *fsm.SetProject) error {
 	if s.View(r).Version() >= fsm.Version6 {
 		return nil
 	}
-	p := s.saidOf(r, c.Name)
+	p := s.settingsOf(r, c.Name)
 	if c.Seen != "" && c.Seen != p.EditTag() {
 		return handler.ChangedMeanwhile()
 	}
@@ -340,8 +343,8 @@ func (s *Handlers) editProjectForOlder(r *http.Request, c *fsm.SetProject) error
 	return nil
 }
 
-// saidOf returns a project's user-supplied settings, or an empty project if there are none.
-func (s *Handlers) saidOf(r *http.Request, project string) *fsm.Project {
+// settingsOf returns a project's user-supplied settings, or an empty project if there are none.
+func (s *Handlers) settingsOf(r *http.Request, project string) *fsm.Project {
 	if p := s.View(r).Project(project); p != nil {
 		return p
 	}

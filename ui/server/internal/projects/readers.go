@@ -44,18 +44,18 @@ func (s *Handlers) PatchReaders(w http.ResponseWriter, r *http.Request, q api.Re
 		return api.NewError(http.StatusBadRequest, message.New("api.readers_fields"))
 	case len(names) > fsm.MaxReaders:
 		return api.NewError(http.StatusUnprocessableEntity, message.New("state.readers_invalid", "most", fsm.MaxReaders))
-	case q.Private == nil && len(q.Add) == 0 && !s.saidOf(r, c.Project).Private:
+	case q.Private == nil && len(q.Add) == 0 && !s.settingsOf(r, c.Project).Private:
 		return api.NewError(http.StatusConflict, message.New("api.project_public", "project", c.Project))
 	}
 	// A mistyped name would admit a future user of that name, or fail to remove the intended
 	// reader.
 	for _, name := range names {
-		if !slices.Contains(s.saidOf(r, c.Project).Readers, name) && !s.Cluster.State().View().Knows(name) {
+		if !slices.Contains(s.settingsOf(r, c.Project).Readers, name) && !s.Cluster.State().View().Knows(name) {
 			return api.NewError(http.StatusUnprocessableEntity, message.New("api.reader_unknown", "user", message.Clip(name, 100)))
 		}
 	}
 	if _, err := s.CommitAndApply(w, r, c); err != nil {
 		return err
 	}
-	return handler.Answer(w, http.StatusOK, readersOf(s.saidOf(r, c.Project)))
+	return handler.Answer(w, http.StatusOK, readersOf(s.settingsOf(r, c.Project)))
 }

@@ -35,7 +35,7 @@ func (s *Handlers) addCallersSettings(r *http.Request, p *api.Project) {
 	p.Environment = defaults.Environment
 	p.Rules = s.scoringOf(r, p.Name).Rules
 	p.Personal = s.scorer(r, p.Name) != ""
-	for user, own := range s.saidOf(r, p.Name).Own {
+	for user, own := range s.settingsOf(r, p.Name).Own {
 		if own.Metric != "" {
 			p.OwnGoals = append(p.OwnGoals, user)
 		}

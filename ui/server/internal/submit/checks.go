@@ -13,8 +13,8 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/output"
 )
 
-// question rejects a submission that cannot start, if the client can prompt for a confirmation.
-func question(v fsm.View, r *http.Request, made *spec.Result) error {
+// askAboutMistakes rejects a submission that cannot start, if the client can prompt for a confirmation.
+func askAboutMistakes(v fsm.View, r *http.Request, made *spec.Result) error {
 	if r.Header.Get(api.HeaderAsk) == "" {
 		return nil
 	}
@@ -102,11 +102,11 @@ func maySearch(v fsm.View, s *fsm.Spec) error {
 // get, and the number of experiments that a preview shows.
 func withExamples(v fsm.View, s *fsm.Spec) (*fsm.Spec, int) {
 	if s.Search == nil {
-		return s, min(s.Count(), previewed)
+		return s, min(s.Count(), maxPreviewed)
 	}
 	b := v.NextBatch("", s, s.Count())
 	sampler := search.NewSampler(v, b)
-	count := min(search.RandomTrials(s.Search), previewed)
+	count := min(search.RandomTrials(s.Search), maxPreviewed)
 	for i := range count {
 		b.Spec.Search = b.Spec.Search.With(i, sampler.Next(i))
 	}

@@ -115,7 +115,7 @@ func (s *Handlers) Clone(w http.ResponseWriter, r *http.Request, body api.CloneR
 		made.Spec.Code, lacks, err = s.Code.ToRun(r, q.Code)
 	}
 	if err == nil {
-		err = s.earlier(r, &made.Spec, nil)
+		err = s.resolveEarlierFiles(r, &made.Spec, nil)
 	}
 	if err != nil {
 		return err

@@ -26,12 +26,12 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/output"
 )
 
-// earlier resolves and checks the files that a submission takes from earlier runs, except those in
+// resolveEarlierFiles resolves and checks the files that a submission takes from earlier runs, except those in
 // resolved, which a rerun inherits. A source that cannot be resolved yet is left to ChooseFiles.
 //
 // Files are chosen before the start rather than by the worker, because ui/runaccess derives the
 // privacy of a copy from the stored path of its source.
-func (s *Handlers) earlier(r *http.Request, submitted *fsm.Spec, resolved []fsm.EarlierFile) error {
+func (s *Handlers) resolveEarlierFiles(r *http.Request, submitted *fsm.Spec, resolved []fsm.EarlierFile) error {
 	v := s.View(r)
 	if err := s.maySubmit(v, r, submitted); err != nil || len(submitted.Files) == 0 {
 		return err

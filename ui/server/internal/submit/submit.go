@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -52,13 +51,13 @@ func (s *Handlers) Add(w http.ResponseWriter, r *http.Request) error {
 	if err := s.fillIn(r, (*spec.Request)(&q)); err != nil {
 		return err
 	}
-	var lacks []api.Problem
+	var codeWarnings []api.Problem
 	made, err := parseAdd(s.View(r), q, s.kitFor(r, q))
 	if err == nil {
-		made.Spec.Code, lacks, err = s.Code.ToRun(r, q.Code)
+		made.Spec.Code, codeWarnings, err = s.Code.ToRun(r, q.Code)
 	}
 	if err == nil {
-		err = s.earlier(r, &made.Spec, nil)
+		err = s.resolveEarlierFiles(r, &made.Spec, nil)
 	}
 	var scan *api.Scan
 	if err == nil {
@@ -70,12 +69,12 @@ func (s *Handlers) Add(w http.ResponseWriter, r *http.Request) error {
 		restricted, err = resolveInputs(s.View(r), handler.CallerOf(r).User, &made.Spec, q.EnvironmentSnapshots, nil)
 	}
 	if err == nil {
-		err = question(s.View(r), r, made)
+		err = askAboutMistakes(s.View(r), r, made)
 	}
 	if err != nil {
 		return err
 	}
-	return s.submit(w, r, key, &fsm.Submit{Spec: made.Spec, Hold: q.Hold}, addedOf(made, scan, append(lacks, restricted...)), made.Lists)
+	return s.submit(w, r, key, &fsm.Submit{Spec: made.Spec, Hold: q.Hold}, addedOf(made, scan, append(codeWarnings, restricted...)), made.Lists)
 }
 
 // addedOf begins the response to a submission. Filled settings are also a warning, which is all that
@@ -91,7 +90,7 @@ func addedOf(made *spec.Result, scan *api.Scan, more []api.Problem) api.Added {
 // submit stores a submission and responds with out plus the new experiments. A submission is a
 // sweep even if its lists have one value each, so that a narrowing search continues in the same
 // form.
-func (s *Handlers) submit(w http.ResponseWriter, r *http.Request, key string, c *fsm.Submit, out api.Added, lists bool) error {
+func (s *Handlers) submit(w http.ResponseWriter, r *http.Request, key string, c *fsm.Submit, out api.Added, hasLists bool) error {
 	view := s.View(r)
 	if err := cmp.Or(maySearch(view, &c.Spec), datasetsInRun(&c.Spec)); err != nil {
 		return err
@@ -115,28 +114,30 @@ func (s *Handlers) submit(w http.ResponseWriter, r *http.Request, key string, c 
 	lowered := lowerPriority(s.View(r), r, &c.Spec)
 	out.Warnings = append(out.Warnings, present.WarnPreemption(view, s.NowOf(view), user, &c.Spec)...)
 	out.Warnings = append(out.Warnings, present.WarnNotify(view, c.Spec.Notify...)...)
-	later, err := s.prepareResume(r, &c.Spec)
+	resumeWarnings, err := s.prepareResume(r, &c.Spec)
 	if err != nil {
 		return err
 	}
 	blocked := s.warnUnstartable(r, &c.Spec)
 	c.Spec.Unstartable = len(blocked) > 0
-	out.Warnings = slices.Concat(blocked, out.Warnings, later)
+	out.Warnings = slices.Concat(blocked, out.Warnings, resumeWarnings)
 	c.Spec.Followed = r.Header.Get(api.HeaderFollowed) == "1" && s.View(r).Version() >= fsm.Version5
 	res, err := s.Propose(w, r, fsm.Entry{By: user, At: time.Now(), Key: key, Command: c})
 	if err != nil {
 		return err
 	}
 	presenter := present.New(s.View(r))
-	out.Warnings = append(append(out.Warnings, present.WarnNever(presenter.View, &c.Spec)...), present.WarnKits(presenter.View, &c.Spec)...)
-	out.Warnings = append(append(out.Warnings, present.WarnParents(presenter.View, &c.Spec)...), lowered...)
+	out.Warnings = append(out.Warnings, present.WarnNever(presenter.View, &c.Spec)...)
+	out.Warnings = append(out.Warnings, present.WarnKits(presenter.View, &c.Spec)...)
+	out.Warnings = append(out.Warnings, present.WarnParents(presenter.View, &c.Spec)...)
+	out.Warnings = append(out.Warnings, lowered...)
 	// The submission is committed even if this replica lacks it, for example because of a slow
 	// disk.
 	lagging := presenter.View.Experiment(res.Experiments[len(res.Experiments)-1]) == nil
 	if lagging {
 		presenter = present.New(presenter.View.Submitted(c, user, s.Cluster.Now(), res))
 	}
-	return created(w, presenter, res, out, lists, lagging)
+	return created(w, presenter, res, out, hasLists, lagging)
 }
 
 // Repeated responds to a submission that an earlier request has queued.
@@ -149,7 +150,7 @@ func (s *Handlers) Repeated(w http.ResponseWriter, r *http.Request, res fsm.Resu
 
 // created responds with out plus the experiments of res. lagging is set if the presenter knows no
 // others.
-func created(w http.ResponseWriter, presenter *present.Presenter, res fsm.Result, out api.Added, lists, lagging bool) error {
+func created(w http.ResponseWriter, presenter *present.Presenter, res fsm.Result, out api.Added, hasLists, lagging bool) error {
 	out.Experiments = make([]api.Experiment, 0, len(res.Experiments))
 	for _, id := range res.Experiments {
 		x := presenter.Experiment(presenter.View.Experiment(id))
@@ -164,16 +165,17 @@ func created(w http.ResponseWriter, presenter *present.Presenter, res fsm.Result
 	}
 	first := presenter.View.Experiment(res.Experiments[0])
 	out.Job = new(kitapi.JobOf(presenter.View, first, &out.Experiments[0]))
-	if lists || len(res.Experiments) > 1 {
+	if hasLists || len(res.Experiments) > 1 {
 		out.Sweep = &first.Batch
 	}
 	w.Header().Set("Location", api.QueuePath(res.Experiments[0], ""))
 	return handler.Answer(w, http.StatusCreated, out)
 }
 
-// previewed is the number of experiments that a preview shows in full.
-const previewed = 10
+// maxPreviewed is the number of experiments that a preview shows in full.
+const maxPreviewed = 10
 
+// Preview responds with what Add would create, and stores nothing.
 func (s *Handlers) Preview(w http.ResponseWriter, r *http.Request) error {
 	q, _, err := readAdd(r)
 	if err != nil {
@@ -191,7 +193,7 @@ func (s *Handlers) Preview(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if err := s.earlier(r, &made.Spec, nil); err != nil {
+	if err := s.resolveEarlierFiles(r, &made.Spec, nil); err != nil {
 		return err
 	}
 	if err := maySearch(s.View(r), &made.Spec); err != nil {
@@ -214,11 +216,11 @@ func (s *Handlers) Preview(w http.ResponseWriter, r *http.Request) error {
 
 // preview responds with what made would create. blocked says why no machine could start it.
 func (s *Handlers) preview(w http.ResponseWriter, r *http.Request, q api.AddRequest, kit *kitinfo.Inventory, made *spec.Result, restricted, blocked []api.Problem) error {
-	later, err := s.prepareResume(r, &made.Spec)
+	resumeWarnings, err := s.prepareResume(r, &made.Spec)
 	if err != nil {
 		return err
 	}
-	limited := slices.Concat(restricted, lowerPriority(s.View(r), r, &made.Spec), warnOverLimit(s.View(r), r, &made.Spec, made.Count), later, warnRestarting(made))
+	limited := slices.Concat(restricted, lowerPriority(s.View(r), r, &made.Spec), warnOverLimit(s.View(r), r, &made.Spec, made.Count), resumeWarnings, warnRestarting(made))
 	shown := spec.Hidden(&made.Spec, 0)
 	out := api.Preview{
 		Count: made.Count, Name: made.Spec.Name, Project: made.Spec.Project, Spec: present.Spec(shown), Search: present.SearchPlan(shown),
@@ -349,140 +351,4 @@ func parseAdd(v fsm.View, q api.AddRequest, kit *kitinfo.Inventory) (*spec.Resul
 		return nil, handler.SpecProblem(http.StatusUnprocessableEntity, &spec.Error{Problems: made.Unknown})
 	}
 	return made, nil
-}
-
-// Rerun resubmits an experiment's spec on behalf of the caller.
-func (s *Handlers) Rerun(w http.ResponseWriter, r *http.Request) error { return s.rerun(w, r, false) }
-
-// PreviewRerun responds with what Rerun would create.
-func (s *Handlers) PreviewRerun(w http.ResponseWriter, r *http.Request) error {
-	return s.rerun(w, r, true)
-}
-
-func (s *Handlers) rerun(w http.ResponseWriter, r *http.Request, dryRun bool) error {
-	var q api.RerunRequest
-	if err := handler.ReadBody(r, &q, true); err != nil {
-		return err
-	}
-	key, err := keyOf(r, q.Key)
-	if err != nil {
-		return err
-	}
-	if dryRun {
-		key = "" // see resolveSource
-	}
-	if q.Config != "" {
-		return api.NewError(http.StatusBadRequest, message.New("api.rerun_has_config"), message.New("api.set_or_add"))
-	}
-	again := spec.Request(q)
-	e, old, err := s.original(r, &again)
-	if err != nil {
-		return err
-	}
-	presenter := present.New(s.View(r))
-	ordinal := e.Ordinal
-	if len(again.Command) > 0 {
-		if old, err = spec.WithCommand(old, ordinal, again.Command); err != nil {
-			return handler.SpecProblem(http.StatusBadRequest, err)
-		}
-		ordinal = 0
-		again.Command = nil
-	} else {
-		old = spec.WithOptions(old, again.Set, spec.DecodeReceived(e.Received))
-	}
-	made, err := spec.Again(old, ordinal, again)
-	if err != nil {
-		return rerunProblem(presenter.View.Batch(e.Batch), again, err)
-	}
-	if strings.Contains(made.Spec.Name, "{{") && len(made.Spec.Axes) == 0 {
-		made.Spec.Name = presenter.Experiment(e).Name // with its original values
-	}
-	made.Spec.Rerun = e.ID
-	scan, err := s.resolveSource(r, made, &again.EnvironmentSnapshots, key)
-	if err != nil {
-		return err
-	}
-	warnings, err := s.inherit(r, e, made, again)
-	if err != nil {
-		return err
-	}
-	if q.Continue {
-		more, err := s.continueRun(r, e, made)
-		if err != nil {
-			return err
-		}
-		warnings = append(warnings, more...)
-	}
-	warnings = append(warnings, warnRerun(e, old, q)...)
-	if dryRun {
-		made.Warnings = nil // they are among warnings
-		return s.preview(w, r, api.AddRequest(q), nil, made, warnings, nil)
-	}
-	return s.submit(w, r, key, &fsm.Submit{Spec: made.Spec, Hold: q.Hold}, api.Added{Snapshot: scan, Warnings: warnings}, false)
-}
-
-// original completes and checks the options q, and returns the experiment in the request's path with
-// its spec if the caller may repeat it.
-func (s *Handlers) original(r *http.Request, q *spec.Request) (*fsm.Experiment, *fsm.Spec, error) {
-	if err := s.fillIn(r, q); err != nil {
-		return nil, nil, err
-	}
-	if err := q.Check(); err != nil {
-		return nil, nil, handler.SpecProblem(http.StatusUnprocessableEntity, err)
-	}
-	v := s.View(r)
-	e, err := handler.ExperimentOf(v, r)
-	if err != nil {
-		return nil, nil, err
-	}
-	old := v.Spec(e).WithoutKitCopy()
-	if err := mayRepeat(r, e, old); err != nil {
-		return nil, nil, err
-	}
-	if q.Continue { // first, because the other errors would not name the cause
-		if err := mayContinue(v, r, e); err != nil {
-			return nil, nil, err
-		}
-	}
-	if q.Code == "" && v.CodeDeletedAt(old.Code) > 0 {
-		return nil, nil, api.NewError(http.StatusConflict, message.New("state.code_deleted", "experiment", e.ID))
-	}
-	return e, old, nil
-}
-
-// inherit checks and resolves the secrets, files, code and inputs that made takes from e, and
-// returns all warnings.
-func (s *Handlers) inherit(r *http.Request, e *fsm.Experiment, made *spec.Result, q spec.Request) ([]api.Problem, error) {
-	v := s.View(r)
-	user := handler.CallerOf(r).User
-	old := v.Spec(e).WithoutKitCopy()
-	if err := givesOwnSecrets(r, e, old, &made.Spec); err != nil {
-		return nil, err
-	}
-	if err := s.earlier(r, &made.Spec, old.Files); err != nil {
-		return nil, err
-	}
-	s.inheritExported(r, e, made, q)
-	warnings := api.ProblemsOf(made.Warnings)
-	if q.Code != "" || e.User != user {
-		digest, lacks, err := s.Code.ToRun(r, made.Spec.Code)
-		if err != nil {
-			return nil, err
-		}
-		made.Spec.Code = digest
-		warnings = append(warnings, lacks...)
-	}
-	more, err := repeatInputs(v, user, &made.Spec, old, q, e.User == user)
-	return append(warnings, more...), err
-}
-
-// mayRepeat rejects another user's rerun of an experiment with private environment variables.
-// Variables passed outside the config are never shown, but another user's command could print them.
-func mayRepeat(r *http.Request, e *fsm.Experiment, old *fsm.Spec) error {
-	private := spec.Private(old)
-	if c := handler.CallerOf(r); len(private) == 0 || c.User == e.User || c.Role.Allows(fsm.Admin) {
-		return nil
-	}
-	return api.NewError(http.StatusForbidden, message.New("api.environment_private", "experiment", e.ID, "user", e.User, "variables", strings.Join(private, ", ")),
-		message.New("api.copy_config", "experiment", e.ID))
 }

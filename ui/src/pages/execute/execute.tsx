@@ -30,7 +30,7 @@ import type { Words } from "./complete";
 import type { Editor } from "./editor";
 
 /** How often an unchanged request is checked again for its expected start, in milliseconds. */
-const recheck = 30_000;
+const recheckAfter = 30_000;
 
 /**
  * The plan of a request, fetched 200 ms after the last change. Superseded responses are dropped. An
@@ -48,11 +48,11 @@ function usePlan(text: string): { plan: Preview | null; wrong: Wrong | null; che
         const wrong = answer.ok ? (body as Checked).problem ?? null : (body as Wrong);
         set({ plan: wrong ? null : (body as Preview), wrong, of: text });
         if (answer.status < 500) return wrong ? undefined : later();
-      } catch { /* overtaken, or the node is gone: the head says so */ }
+      } catch { /* superseded, or the node is unreachable, which the header shows */ }
       if (!stop.signal.aborted) timer = setTimeout(check, 2000);
     };
     const later = (): void => {
-      if (!stop.signal.aborted) timer = setTimeout(() => (document.hidden ? later() : void check()), recheck);
+      if (!stop.signal.aborted) timer = setTimeout(() => (document.hidden ? later() : void check()), recheckAfter);
     };
     let timer = setTimeout(check, 200);
     return () => {
@@ -64,7 +64,7 @@ function usePlan(text: string): { plan: Preview | null; wrong: Wrong | null; che
 }
 
 /** The editor does no translation, so translate the problems for it. */
-const inWords = (list: readonly Problem[] | null | undefined) => (list ?? []).map((p) => ({ ...p, message: said(p, "message"), hint: said(p, "hint") }));
+const translated = (list: readonly Problem[] | null | undefined) => (list ?? []).map((p) => ({ ...p, message: said(p, "message"), hint: said(p, "hint") }));
 
 function wordsOf(known: ConfigKeys | null): Words {
   const kit = Object.fromEntries(Object.entries(known?.kit ?? {}).map(([key, names]) => [key, names ?? []]));
@@ -135,11 +135,11 @@ function isWhole(text: string, { topKeys }: Editing): boolean {
 }
 
 export default function Execute() {
-  const at = useRef<HTMLDivElement>(null);
+  const editorBox = useRef<HTMLDivElement>(null);
   const editor = useRef<Editor | null>(null);
-  const [editing, loaded] = useState<Editing | null>(null);
+  const [editing, setEditing] = useState<Editing | null>(null);
   useState(() => draft.peek().config.trim() || (draft.value = { config: starter(), edited: false, starter: true }));
-  const [last, queued] = useState<Experiment | null>(null);
+  const [last, setLast] = useState<Experiment | null>(null);
   const d = draft.value;
   const query = place.value.searchParams;
   const device = query.get("device") ?? "";
@@ -148,7 +148,7 @@ export default function Execute() {
   const body = empty || cloning ? "" : JSON.stringify(request(d, device));
   const { plan, wrong, checked } = usePlan(body);
   /** The request that the user submitted while it was being validated. */
-  const early = useRef("");
+  const submittedEarly = useRef("");
   const options = useOptions(editing);
   const known = useRef<ConfigKeys | null>(null);
   known.current = useRead<ConfigKeys>("/api/queue/keys", 0).answer;
@@ -157,16 +157,16 @@ export default function Execute() {
   const write = (config: string) => config !== draft.value.config.replace(/\r\n?/g, "\n") && revise({ config, edited: true, starter: false });
 
   useEffect(() => {
-    let here = true;
+    let mounted = true;
     void track("editor", import("./editor")).then((m) => {
-      if (!here) return;
-      const writing = at.current!.contains(document.activeElement);
-      editor.current = m.edit(at.current!, draft.value.config, et("config"), write, submit, () => wordsOf(known.current));
+      if (!mounted) return;
+      const writing = editorBox.current!.contains(document.activeElement);
+      editor.current = m.edit(editorBox.current!, draft.value.config, et("config"), write, submit, () => wordsOf(known.current));
       if (writing) editor.current.go(Infinity, Infinity);
-      loaded(m);
+      setEditing(m);
     }, () => {}); // fall back to the plain field below
     return () => {
-      here = false;
+      mounted = false;
       editor.current?.close();
       editor.current = null;
     };
@@ -178,7 +178,7 @@ export default function Execute() {
     const paste = (e: ClipboardEvent) => {
       const text = e.clipboardData?.getData("text/plain");
       if (!text || !editor.current || !editing) return;
-      const inEditor = at.current!.contains(e.target as Node);
+      const inEditor = editorBox.current!.contains(e.target as Node);
       const replaces = draft.value.starter && (inEditor || !typing(e)) && isWhole(text, editing);
       if (!replaces && typing(e)) return;
       e.preventDefault();
@@ -189,7 +189,7 @@ export default function Execute() {
     return () => document.removeEventListener("paste", paste, true);
   }, [editing]);
   const refused = refusals(plan);
-  const marks = [inWords(wrong?.errors ?? refused), inWords(plan?.warnings?.filter((w) => !refused.includes(w)))] as const;
+  const marks = [translated(wrong?.errors ?? refused), translated(plan?.warnings?.filter((w) => !refused.includes(w)))] as const;
   useEffect(() => editor.current?.mark(...marks), [wrong, plan, editing, marks[0][0]?.message, marks[1][0]?.message]);
 
   useEffect(() => {
@@ -214,18 +214,18 @@ export default function Execute() {
     take(made);
     submitted();
     if (place.value.pathname === "/execute") setQuery({ device: null });
-    queued(made[0]!);
+    setLast(made[0]!);
     announce(made);
   };
   const submitLater = (e: MouseEvent): void => {
     if (checked || !body || health.value.closed || !(e.target as Element).closest(".main")) return;
     e.stopPropagation();
-    early.current = body;
+    submittedEarly.current = body;
   };
   useLayoutEffect(() => {
-    if (early.current !== body) early.current = ""; // a later edit withdraws it
-    if (!early.current || !checked) return;
-    early.current = "";
+    if (submittedEarly.current !== body) submittedEarly.current = ""; // a later edit withdraws it
+    if (!submittedEarly.current || !checked) return;
+    submittedEarly.current = "";
     submit();
   }, [body, checked]);
   useKeys([
@@ -256,7 +256,7 @@ export default function Execute() {
               <span class="space" />
               {last && <a href={last.sweep ? `/queue?sweep=${last.sweep}` : `/runs/${last.id}`}>{et(last.sweep ? "last.sweep" : "last", { id: last.sweep ?? last.id })}</a>}
             </div>
-            <div class="text" ref={at}>
+            <div class="text" ref={editorBox}>
               {!editing && <textarea data-begin aria-label={et("config")} spellcheck={false} value={d.config} onInput={(e) => write(e.currentTarget.value)} />}
             </div>
           </div>

@@ -46,7 +46,7 @@ import { bestFirst, directions, goalOf, idsOf, keyTraits, mainKeys, metricTraits
 /**
  * The maximum number of runs that the page loads, best first. It shows a notice if there are more.
  */
-const most = 10_000;
+const maxRuns = 10_000;
 
 export default function ProjectPage({ args: [name = ""] }: { args: string[] }) {
   return <Project key={name} name={name} />;
@@ -65,7 +65,7 @@ function Project({ name }: { name: string }) {
   const filtered = `${scope}${text && `&text=${encodeURIComponent(text)}`}`;
   const shownIDs = useRef(new Set<number>()); // one of these may move to another project
   const lastChange = useLastChange((e) => e.project === name || shownIDs.current.has(e.id), name);
-  const { results, of, error, again } = useResults(`${filtered}&limit=${most}&analysis=true${zone}`, lastChange);
+  const { results, of, error, again } = useResults(`${filtered}&limit=${maxRuns}&analysis=true${zone}`, lastChange);
   shownIDs.current = useMemo(() => new Set(results?.runs?.map((e) => e.id)), [results]);
   const changed = useThrottled(lastChange, 2000);
   // A request for only this project would log an error in the browser if it does not exist.
@@ -93,26 +93,26 @@ function Project({ name }: { name: string }) {
   const values = chosenValues(!!ranking);
   // Next to the curves there is little room, unless the user has asked for values.
   const others = curves && goal && !parallel && !query.has("values") ? [] : otherResults(traits, results, values).slice(0, curves ? 2 : 4);
-  const usual = [...(goal ? [goal] : []), ...[...mainKeys(results, keys, curves ? 4 : 6), ...positionOf(traits, values), ...others].map((x) => x.id)];
-  const chosen = named.columns ?? usual;
+  const defaultColumns = [...(goal ? [goal] : []), ...[...mainKeys(results, keys, curves ? 4 : 6), ...positionOf(traits, values), ...others].map((x) => x.id)];
+  const chosen = named.columns ?? defaultColumns;
   const switchColumns = (to: Values) => {
     const ids = named.columns?.flatMap((id) => (id !== goal && partsOf(id) ? idsOf(partsOf(id)!.name, to, results) : id));
     return { columns: ids ? [...new Set(ids)].map(encodeURIComponent).join(" ") : null };
   };
-  const exported = () => [...new Set([...keys, ...traits.filter((x) => x.id === goal), ...traits.filter((x) => x.role === "position"), ...otherResults(traits, results, values, true), ...shown])];
-  const shown = useMemo(() => chosen.flatMap((id) => traits.find((x) => x.id === id) ?? []), [traits, chosen.join("\n")]);
-  const axes = useMemo(() => (parallel ? [...shown.filter((x) => !x.metric), ...shown.filter((x) => x.metric && x.role !== "position")] : []), [parallel, shown]);
+  const exported = () => [...new Set([...keys, ...traits.filter((x) => x.id === goal), ...traits.filter((x) => x.role === "position"), ...otherResults(traits, results, values, true), ...columns])];
+  const columns = useMemo(() => chosen.flatMap((id) => traits.find((x) => x.id === id) ?? []), [traits, chosen.join("\n")]);
+  const axes = useMemo(() => (parallel ? [...columns.filter((x) => !x.metric), ...columns.filter((x) => x.metric && x.role !== "position")] : []), [parallel, columns]);
   const settings = named.axes;
-  const taken = useMemo(() => (axes.length > 1 ? within(trainings, axes, settings) : trainings), [results, axes, settings]);
+  const withinAxes = useMemo(() => (axes.length > 1 ? within(trainings, axes, settings) : trainings), [results, axes, settings]);
   const runsOf = (list: readonly ResultRow[]): ResultRow[] => {
     const ids = new Set(runIDs(list));
     return rows.filter((e) => ids.has(e.id));
   };
   const sort = named.sort ?? (bestFirst(ranking) || "-id");
-  const sorted = useMemo(() => sortRows(runsOf(taken), traits, sort, ranking), [taken, traits, sort]);
+  const sorted = useMemo(() => sortRows(runsOf(withinAxes), traits, sort, ranking), [withinAxes, traits, sort]);
   const grouping = useMemo(() => groupingOf(query.get("group"), keys), [query.get("group"), keys]);
-  const groups = useMemo(() => grouping && groupsOf(taken, grouping, ranking), [taken, grouping]);
-  const seeds = keys.some((x) => x.role === "seed") && keys.some((x) => x.role === "setting");
+  const groups = useMemo(() => grouping && groupsOf(withinAxes, grouping, ranking), [withinAxes, grouping]);
+  const hasSeeds = keys.some((x) => x.role === "seed") && keys.some((x) => x.role === "setting");
 
   const selected = useSelection(grouping?.id);
   const lit = useMemo(() => signal<Key | null>(null), []);
@@ -126,11 +126,11 @@ function Project({ name }: { name: string }) {
     const which = listed.length === results?.total ? filtered : `id=${listed.slice(0, 500).map((e) => e.id).join(",")}`;
     go(`/compare?${which}${grouping ? `&group=${encodeURIComponent(grouping.id)}` : ""}${query.has("values") ? `&values=${values}` : ""}`);
   };
-  const flipSeeds = () => setQuery({ group: grouping?.id === overSeeds ? null : overSeeds });
+  const toggleSeeds = () => setQuery({ group: grouping?.id === overSeeds ? null : overSeeds });
   useKeys([
     { keys: "/", text: "projects.filter", run: () => search.current?.focus() },
     { keys: "v", text: "compare", run: () => compared.length > 1 && compare(compared) },
-    ...(seeds ? [{ keys: "m", text: "projects.seeds" as const, run: flipSeeds }] : []),
+    ...(hasSeeds ? [{ keys: "m", text: "projects.seeds" as const, run: toggleSeeds }] : []),
   ]);
 
   const best = rows[0]?.value != null ? rows[0] : undefined;
@@ -142,7 +142,7 @@ function Project({ name }: { name: string }) {
       {summary && (text || sweepID > 0) && <button type="button" onClick={() => setQuery({ text: null, sweep: text ? query.get("sweep") : null })}>{t("projects.clear")}</button>}
     </Empty>
   );
-  const shared = { rows: sorted, keys, shown, ranking, directions: directions(results), selected, lit, curves: curves && rows.some((e) => e.attempt > 0), empty, compare, view: `${of} ${query.get("axes")}` };
+  const shared = { rows: sorted, keys, shown: columns, ranking, directions: directions(results), selected, lit, curves: curves && rows.some((e) => e.attempt > 0), empty, compare, view: `${of} ${query.get("axes")}` };
   return (
     <>
       <Head title={name} help="sweeps" sum={summary && <><Counts counts={summary.counts} /> {summary.top && <a href={`/runs/${summary.top.experiment}`}>{t("projects.bestis", { metric: summary.ranking?.metric ?? "", value: value(summary.top.value) })}<Flag of={summary.top} /></a>}</>}>
@@ -166,11 +166,11 @@ function Project({ name }: { name: string }) {
             <label>{t("projects.group")}
               <select value={grouping?.id ?? ""} onChange={(e) => setQuery({ group: e.currentTarget.value })}>
                 <option value="">{t("projects.nogroup")}</option>
-                {seeds && <option value={overSeeds}>{t("projects.butseeds")}</option>}
+                {hasSeeds && <option value={overSeeds}>{t("projects.butseeds")}</option>}
                 {keys.map((x) => <option key={x.id} value={x.id}>{x.name}</option>)}
               </select>
             </label>
-            {seeds && <button type="button" aria-pressed={grouping?.id === overSeeds} onClick={flipSeeds}>{t("projects.seeds")}</button>}
+            {hasSeeds && <button type="button" aria-pressed={grouping?.id === overSeeds} onClick={toggleSeeds}>{t("projects.seeds")}</button>}
             {summary && <MenuButton label={t("projects.goal")} items={() => [!!sweep && goal !== goalOf(summary.ranking) && { text: t("sweeps.own", { metric: ranking?.metric ?? "" }), off: t("sweeps.own.why"), run: () => {} }, ...goalMenu(summary, reload)]}><span class="clip goal">{ranking ? t(ranking.guessed ? "projects.goal.guessed" : "projects.goal.is", { goal: `${ranking.metric} ${ranking.goal === "min" ? "↓" : "↑"}` }) : t("projects.goal")}</span></MenuButton>}
             <ValuesSelect ranked={!!ranking} also={switchColumns} />
             <MenuButton label={t("columns")} items={() => [

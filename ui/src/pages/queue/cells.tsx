@@ -22,10 +22,13 @@ export function Priority({ experiment: { priority, ended_at } }: { experiment: E
 
 /** An experiment's status. fresh marks a failure not yet seen in this browser. */
 export function State({ experiment: e, fresh }: { experiment: Experiment; fresh?: boolean }) {
-  const p = (e.status === "running" && !stalled(e)) || e.paused ? e.progress : null;
+  const isProgressing = e.status === "running" && !stalled(e);
+  const p = isProgressing || e.paused ? e.progress : null;
+  // With a bar and a priority, the cell has no room for the name of the status.
+  const hasBar = (!unreachable(e) && !!p) || !!e.transfer;
   return (
     <span class="state">
-      <Badge status={shownStatus(e)} bare={((!unreachable(e) && !!p) || !!e.transfer) && e.priority !== "normal"} />
+      <Badge status={shownStatus(e)} bare={hasBar && e.priority !== "normal"} />
       {e.transfer && <><Bar share={e.transfer.fraction} high={2} /><span>{percent(e.transfer.fraction)}</span></>}
       {p && p.epochs === 0 && p.epoch > 0 && <span>{t("run.epochalone", { epoch: p.epoch })}</span>}
       {p && (p.epochs > 0 || p.epoch === 0) && <><Bar share={p.fraction} high={2} /><span>{percent(p.fraction)}</span></>}
@@ -52,12 +55,12 @@ export function Where({ experiment: e, why }: { experiment: Experiment; why: () 
   if (e.hidden && e.status !== "running") return <span class="muted clip2"><Said of={e} field="message" /></span>;
   const metric = mainMetric(e);
   const attempts = e.attempt - (e.continues?.attempt ?? 0);
-  const shown = <span class="muted">{metric && <> · <Headline of={e} metric={metric} /></>}{!metric && e.training_count && ` · ${t("result.trainings", { n: e.training_count })}`}{attempts > 1 + e.pauses && ` · ${t("queue.attempts", { n: attempts })}`}{e.pauses > 0 && ` · ${t("queue.pauses", { n: e.pauses })}`}</span>;
+  const details = <span class="muted">{metric && <> · <Headline of={e} metric={metric} /></>}{!metric && e.training_count && ` · ${t("result.trainings", { n: e.training_count })}`}{attempts > 1 + e.pauses && ` · ${t("queue.attempts", { n: attempts })}`}{e.pauses > 0 && ` · ${t("queue.pauses", { n: e.pauses })}`}</span>;
   const conditions = notable(e);
   const onSchedule = conditions.every((c) => c.type === "warning");
   switch (e.status) {
     case "running":
-      return <span class="clip2"><RestartState of={e} />{places(e, devices.value)}{e.cancelling ? ` · ${t("queue.cancelling")}` : onSchedule && <> · <Left of={e.expected_end} /></>}<Notes of={e} />{shown}</span>;
+      return <span class="clip2"><RestartState of={e} />{places(e, devices.value)}{e.cancelling ? ` · ${t("queue.cancelling")}` : onSchedule && <> · <Left of={e.expected_end} /></>}<Notes of={e} />{details}</span>;
     case "pending": case "held":
       return <button type="button" class="why" title={`${t("queue.why")} ${said(e, "reason")}`} onClick={why}><span class="clip2"><WaitReason experiment={e} /></span></button>;
     case "failed":
@@ -65,7 +68,7 @@ export function Where({ experiment: e, why }: { experiment: Experiment; why: () 
   }
   const worst = conditions[0];
   if (worst) return <a class="warn" href={`/runs/${e.id}`} title={said(worst, "message")}><span class="clip2"><ConditionText of={worst} /></span></a>;
-  return <span class="muted clip2"><RestartState of={e} />{(e.status === "completed" || !e.message) && e.node ? e.node : <Said of={e} field="message" />}{shown}</span>;
+  return <span class="muted clip2"><RestartState of={e} />{(e.status === "completed" || !e.message) && e.node ? e.node : <Said of={e} field="message" />}{details}</span>;
 }
 
 /** How long an experiment has been waiting or running, or how long ago it finished. */
@@ -74,6 +77,7 @@ export function Age({ experiment: e }: { experiment: Experiment }) {
   return <span class="muted" title={exactly(since)}>{age(since)}</span>;
 }
 
+/** How long an experiment has run, or a dash if it has not started. */
 export function took(e: Experiment): string {
   return e.started_at ? duration(((e.ended_at ? Date.parse(e.ended_at) : now.value) - Date.parse(e.started_at)) / 1000) : "–";
 }

@@ -31,19 +31,19 @@ import { Picked } from "./picked";
 import { flat, folded, since, sorted, usual, type Row } from "./rows";
 import { complete, sweepActions, SweepHead, type Known } from "./sweep";
 
-const now: Status[] = ["running", "pending", "held"];
-const ends: Status[] = ["completed", "failed", "cancelled"];
+const unfinished: Status[] = ["running", "pending", "held"];
+const finished: Status[] = ["completed", "failed", "cancelled"];
 
 const tabs: Array<{ states: Status[]; text: Text }> = [
-  { states: now, text: "queue.now" },
+  { states: unfinished, text: "queue.now" },
   { states: ["pending"], text: "status.pending" },
   { states: ["running"], text: "status.running" },
-  ...ends.map((s) => ({ states: [s], text: `status.${s}` as const })),
+  ...finished.map((s) => ({ states: [s], text: `status.${s}` as const })),
   { states: [], text: "all" },
 ];
 
 /** The user's default columns. Columns in the URL take precedence. */
-const usually = kept<string[]>("queue-columns", ["project", "owner", "gpus"]);
+const defaultColumns = kept<string[]>("queue-columns", ["project", "owner", "gpus"]);
 const selected = signal<ReadonlySet<Key>>(new Set());
 
 /**
@@ -78,17 +78,17 @@ export default function Queue() {
   const sweep = Number(/^\d{1,15}$/.exec(query.get("sweep") ?? "")?.[0] ?? 0);
   const unfoldedText = query.get("unfolded") ?? "";
   const unfolded = unfoldedText.split(",").filter(Boolean).map(Number);
-  const columnsAsked = query.get("columns");
-  const chosen = columnsAsked?.split(",") ?? usually.value;
+  const columnsInURL = query.get("columns");
+  const chosen = columnsInURL?.split(",") ?? defaultColumns.value;
   const [why, explain] = useState<number | null>(null);
-  const who = me.value?.user ?? "";
+  const user = me.value?.user ?? "";
 
   const open = useList("status=running,pending,held&sort=queue");
   const ended = useList("status=completed,failed,cancelled&sort=-id");
   const whole = open.whole && ended.whole;
   // The server answers searches, and the other filters until the page has all experiments.
-  const filter = [find && `text=${encodeURIComponent(find)}${zone}`, mine && who && `user=${encodeURIComponent(who)}`, sweep && `sweep=${sweep}`].filter(Boolean).join("&");
-  const asked = useList(find || (!whole && open.counts) ? filter : "", !!find);
+  const filter = [find && `text=${encodeURIComponent(find)}${zone}`, mine && user && `user=${encodeURIComponent(user)}`, sweep && `sweep=${sweep}`].filter(Boolean).join("&");
+  const fromServer = useList(find || (!whole && open.counts) ? filter : "", !!find);
 
   const all = useParameters(experiments.value, chosen);
   // Sort before filtering, so that each keystroke costs only one pass.
@@ -96,19 +96,21 @@ export default function Queue() {
   const ordered = useMemo(() => (sort ? sorted([...all.values()], sort) : usual([...all.values()], positions)), [all, sort, positions]);
   const sweeps = useMemo(() => Map.groupBy(ordered, (e) => e.sweep), [ordered]);
   const found = useMemo(() => {
-    const matches = (e: Experiment) => !find || asked.ids?.has(e.id);
-    return find || mine || sweep ? ordered.filter((e) => (!mine || e.user === who) && (!sweep || (e.sweep ?? e.id) === sweep) && matches(e)) : ordered;
-  }, [ordered, find, asked.ids, who, mine, sweep]);
+    const matches = (e: Experiment) => !find || fromServer.ids?.has(e.id);
+    return find || mine || sweep ? ordered.filter((e) => (!mine || e.user === user) && (!sweep || (e.sweep ?? e.id) === sweep) && matches(e)) : ordered;
+  }, [ordered, find, fromServer.ids, user, mine, sweep]);
   const counted = useMemo(() => {
     const { stopped = 0, cancelled = 0, paused = 0, pending = 0, unreachable = 0, running = 0, ...others } = countsOf(found);
     return { ...others, cancelled: cancelled + stopped, pending: pending + paused, running: running + unreachable }; // each pair shares one tab
   }, [found]);
-  const known: Partial<Record<string, number>> = (!whole && (filter ? asked.counts : open.counts)) || counted;
-  const count = (of: readonly Status[]) => (of.length ? of : [...now, ...ends]).reduce((n, s) => n + (known[s] ?? 0), 0);
+  const counts: Partial<Record<string, number>> = (!whole && (filter ? fromServer.counts : open.counts)) || counted;
+  const count = (of: readonly Status[]) => (of.length ? of : [...unfinished, ...finished]).reduce((n, s) => n + (counts[s] ?? 0), 0);
 
   // If no tab is selected, show all states for a sweep, and for a search that matches only finished
   // experiments.
-  const states = state !== null ? state.split(",").filter((s): s is Status => s !== "all") : sweep || (find && !count(now) && count(ends)) ? [] : now;
+  const findsOnlyFinished = find && !count(unfinished) && count(finished);
+  const defaultStates = sweep || findsOnlyFinished ? [] : unfinished;
+  const states = state?.split(",").filter((s): s is Status => s !== "all") ?? defaultStates;
   const listed = useMemo(() => (states.length ? found.filter((e) => states.includes(e.status)) : found), [found, states.join()]);
   const folds = !sort && !find && !sweep; // searching or sorting shows individual experiments
   const rows = useMemo(() => (folds ? folded(listed, unfolded) : flat(listed)), [listed, folds, unfoldedText]);
@@ -127,7 +129,7 @@ export default function Queue() {
   };
   const toggle = (id: string) => {
     const next = chosen.includes(id) ? chosen.filter((x) => x !== id) : [...chosen, id];
-    if (columnsAsked === null) usually.value = next;
+    if (columnsInURL === null) defaultColumns.value = next;
     else setQuery({ columns: next.join() || "none" });
   };
   const onlyMine = () => setQuery({ mine: mine ? null : "1" });
@@ -147,7 +149,7 @@ export default function Queue() {
         <div class="bar-top queue-top">
           <nav class="tabs" aria-label={t("queue.states")}>
             {tabs.map((tab) => (
-              <a key={tab.text} href={address({ state: tab.states === now && !find && !sweep ? null : tab.states.join() || "all" })} aria-current={states.join() === tab.states.join() ? "page" : undefined}>
+              <a key={tab.text} href={address({ state: tab.states === unfinished && !find && !sweep ? null : tab.states.join() || "all" })} aria-current={states.join() === tab.states.join() ? "page" : undefined}>
                 {t(tab.text)} <small>{number(count(tab.states))}</small>
                 {tab.text === "status.failed" && states.join() !== "failed" && failures > 0 && <small class="bad">▲ {t("queue.new", { n: number(failures) })}</small>}
               </a>
@@ -167,10 +169,10 @@ export default function Queue() {
             <Views of="queue" query={view(chosen)} />
           </div>
         </div>
-        {sweep > 0 && <SweepHead of={sweepOf(sweep)} whole={whole || (asked.whole && !find && !mine)} leave={address({ sweep: null })} />}
+        {sweep > 0 && <SweepHead of={sweepOf(sweep)} whole={whole || (fromServer.whole && !find && !mine)} leave={address({ sweep: null })} />}
         {!whole && listed.length >= most && <p class="bar-top muted">{t("queue.older", { n: number(most) })}</p>}
         <Table key={state} label={t("nav.queue")} columns={columnsOf(context)} rows={rows} id={(r) => r.key} high={36} sort={sort} onSort={(s) => setQuery({ sort: s })}
-          searching={!!find && !asked.counts} selected={selected} members={(r) => (r.members ?? [r.e]).map((e) => e.id)}
+          searching={!!find && !fromServer.counts} selected={selected} members={(r) => (r.members ?? [r.e]).map((e) => e.id)}
           open={(r) => (r.members ? unfold(r) : go(`/runs/${r.e.id}`))}
           menu={(r) => (r.members ? complete(sweepOf(r.e.sweep!), whole).then((of) => sweepActions(of, r)) : actions(selected.value.has(r.e.id) && picked.length > 1 ? picked : [r.e]))}
           keys={[
@@ -184,7 +186,7 @@ export default function Queue() {
           ]}
           drag={{ over: (r, at) => drag(r, rows, at), end: release }} lifted={lifted.value}
           phone={{ high: 62, cell: (r) => pocket(r, context) }}
-          empty={open.counts === null || ((whole ? find : filter) && !asked.counts) ? <Skeleton rows={8} /> : <Nothing filtered={!!(filter || state)} count={count} found={found} />} />
+          empty={open.counts === null || ((whole ? find : filter) && !fromServer.counts) ? <Skeleton rows={8} /> : <Nothing filtered={!!(filter || state)} count={count} found={found} />} />
         <Lifted />
         {picked.length > 0 && lifted.value === undefined && <Picked list={picked} close={() => (selected.value = new Set())} />}
       </div>
@@ -196,11 +198,11 @@ export default function Queue() {
 /** The empty state, with links to the non-empty tabs. */
 function Nothing({ filtered, count, found }: { filtered: boolean; count: (of: readonly Status[]) => number; found: readonly Experiment[] }) {
   if (filtered) {
-    const elsewhere = [...now, ...ends].filter((s) => count([s]));
+    const elsewhere = [...unfinished, ...finished].filter((s) => count([s]));
     return (
       <Empty title={t(elsewhere.length ? "queue.none.here" : "queue.none")}>
         <p class="row">
-          {elsewhere.map((s) => <a key={s} class="button" href={address({ state: s === "held" ? now.join() : s })}>{t(`count.${s}`, { n: number(count([s])) })} →</a>)}
+          {elsewhere.map((s) => <a key={s} class="button" href={address({ state: s === "held" ? unfinished.join() : s })}>{t(`count.${s}`, { n: number(count([s])) })} →</a>)}
           <a class="button" href="/queue">{t("clear")}</a>
         </p>
       </Empty>

@@ -29,14 +29,14 @@ import { Outside } from "./outside";
 
 /** A run's progress, history, spec, tags and notes. goal is its ranking metric. */
 export function Overview({ run, goal, known, attempt, controls }: { run: Detail; goal: string; known: Known; attempt: number; controls: Controls }) {
-  const [ready, set] = useState(run.attempt === 0);
+  const [ready, setReady] = useState(run.attempt === 0);
   const s = run.spec;
   const datasets = inputsOf(s, "dataset");
   const environments = inputsOf(s, "environment");
   return (
     <div class="overview" aria-busy={!ready}>
       {!ready && <Skeleton height={258} />}
-      {run.attempt > 0 && <Glance run={run} goal={goal} known={known} attempt={attempt} ready={() => set(true)} />}
+      {run.attempt > 0 && <Glance run={run} goal={goal} known={known} attempt={attempt} ready={() => setReady(true)} />}
       <div class="details">
         <Trainings run={run} />
         <Results run={run} goal={goal} />
@@ -62,7 +62,7 @@ export function Overview({ run, goal, known, attempt, controls }: { run: Detail;
             {!!s.chosen_files?.length && <Pair name={t("chosen.files")}><ChosenFiles list={s.chosen_files} /></Pair>}
             {!!run.like && <Pair name={it("like.of")}><a href={`/runs/${run.like}`}>#{run.like}</a></Pair>}
             {run.rerun_of && <Pair name={t(originLabel(run))}><a href={`/runs/${run.rerun_of}`}>#{run.rerun_of}</a>{run.continues?.started_over && <span class="warn"> · {t("run.continues.over")}</span>} · <a href={`?tab=config&with=${run.rerun_of}`}>{t("run.differences")}</a></Pair>}
-            {Object.entries(s.options).filter(([key]) => !shown.includes(key)).map(([key, v]) => (
+            {Object.entries(s.options).filter(([key]) => !labeledOptions.includes(key)).map(([key, v]) => (
               <Pair key={key} name={<code>{key}</code>}>
                 {key.startsWith("after") ? (v as number[]).map((id) => <a key={id} href={`/runs/${id}`}>#{id} </a>) : <code>{typeof v === "string" ? v : JSON.stringify(v)}</code>}
               </Pair>
@@ -94,17 +94,22 @@ function Disk({ run }: { run: Detail }) {
 }
 
 /** Options that have their own label on this page. The others are shown as in a config. */
-const shown = ["priority", "gpus", "gpu_memory", "nodes", "datasets", "local_data", "resumable"];
+const labeledOptions = ["priority", "gpus", "gpu_memory", "nodes", "datasets", "local_data", "resumable"];
 
 function Pair({ name, children }: { name: ComponentChildren; children: ComponentChildren }) {
   return <><dt>{name}</dt><dd>{children}</dd></>;
 }
 
-const signs: Record<string, IconName> = { completed: "completed", cancelled: "cancelled", preempted: "held", neighbor: "held", stalled: "stalled", paused: "paused" };
+const icons: Record<string, IconName> = { completed: "completed", cancelled: "cancelled", preempted: "held", neighbor: "held", stalled: "stalled", paused: "paused" };
 
+/** The styles of the classes that are no warning. */
+const looks: Record<string, string> = { completed: "good", cancelled: "muted", paused: "busy" };
+
+/** The icon and the style of an attempt. A class without an icon is a failure. */
 function signOf(a: Attempt): [IconName, string] {
   if (a.state !== "ended") return ["running", "busy"];
-  return [signs[a.class] ?? "failed", a.class === "completed" ? "good" : a.class === "cancelled" ? "muted" : a.class === "paused" ? "busy" : a.class in signs ? "warn" : "bad"];
+  const icon = icons[a.class];
+  return icon ? [icon, looks[a.class] ?? "warn"] : ["failed", "bad"];
 }
 
 /**
@@ -122,25 +127,25 @@ function Bars({ run }: { run: Detail }) {
     parts.push({ from: at, to: from }, { from, to, attempt: a });
     at = to;
   }
-  const all = Math.max(at - Date.parse(run.created_at), 1);
+  const total = Math.max(at - Date.parse(run.created_at), 1);
   return (
     <div class="bars" aria-hidden="true">
       {parts.map((p) => p.attempt
-        ? <i class={`try ${signOf(p.attempt)[1]}`} style={{ flexGrow: (p.to - p.from) / all }} title={`${t("run.attempt.n", { n: p.attempt.number })} · ${ending(p.attempt)}`}><span>{p.attempt.number}</span></i>
-        : <i style={{ flexGrow: Math.max(0, p.to - p.from) / all }} title={t("run.waited", { time: duration((p.to - p.from) / 1000) })} />)}
+        ? <i class={`try ${signOf(p.attempt)[1]}`} style={{ flexGrow: (p.to - p.from) / total }} title={`${t("run.attempt.n", { n: p.attempt.number })} · ${ending(p.attempt)}`}><span>{p.attempt.number}</span></i>
+        : <i style={{ flexGrow: Math.max(0, p.to - p.from) / total }} title={t("run.waited", { time: duration((p.to - p.from) / 1000) })} />)}
     </div>
   );
 }
 
 function Timeline({ run }: { run: Detail }) {
   const all = run.attempts ?? [];
-  let free = run.created_at; // when it started waiting
+  let waitingSince = run.created_at;
   return (
     <ol class="timeline">
       <li><Icon name="add" size={14} /><time dateTime={run.created_at}>{when(run.created_at)}</time><span>{t("run.submitted", { user: run.user })}</span></li>
       {all.map((a) => {
-        const waited = (Date.parse(a.assigned_at) - Date.parse(free)) / 1000;
-        free = a.ended_at ?? a.assigned_at;
+        const waited = (Date.parse(a.assigned_at) - Date.parse(waitingSince)) / 1000;
+        waitingSince = a.ended_at ?? a.assigned_at;
         const from = resumed(a, run);
         const [icon, look] = signOf(a);
         return (

@@ -209,17 +209,17 @@ func printAttempts(ios *term.IO, d shown) error {
 	}
 	fmt.Fprintln(ios.Stdout)
 	terminal := term.IsTerminal(ios.Stdout)
-	said := display.Note(d.Experiment)
+	printed := display.Note(d.Experiment)
 	now := time.Now()
-	once := func(sentence string) string {
+	withoutRepetition := func(sentence string) string {
 		if outcome, found := strings.CutSuffix(sentence, "; "+d.Reason); terminal && found {
 			return outcome
 		}
 		outcome, cause, found := strings.Cut(sentence, ": ")
-		if terminal && found && strings.Contains(said, cause) {
+		if terminal && found && strings.Contains(printed, cause) {
 			return outcome
 		}
-		said += "\n" + sentence
+		printed += "\n" + sentence
 		return sentence
 	}
 	t := term.NewTable(ios.Stdout, "ATTEMPT", ios.Text("cli.column_machine"), "GPUS", "STARTED", "DURATION", "RESULT").Optional("STARTED")
@@ -230,10 +230,10 @@ func printAttempts(ios *term.IO, d shown) error {
 		} else if r != nil {
 			from = fmt.Sprintf("checkpoint %d of attempt %d", r.Seq, r.Attempt)
 		}
-		t.Row(fmt.Sprint(a.Number), cmp.Or(among(a.Parts), a.Node), d.gpus(a.GPUs), clock(a.StartedAt), took(a, now), origin(a, from)+once(a.Sentence)+placement(a))
+		t.Row(fmt.Sprint(a.Number), cmp.Or(machineCount(a.Parts), a.Node), d.gpus(a.GPUs), clock(a.StartedAt), took(a, now), originText(a, from)+withoutRepetition(a.Sentence)+placementText(a))
 		for _, x := range a.Parts {
 			t.Row("  rank "+fmt.Sprint(x.Rank), x.Node, d.gpus(x.GPUs), clock(x.StartedAt),
-				took(api.Attempt{StartedAt: x.StartedAt, EndedAt: x.EndedAt}, now), once(x.Sentence))
+				took(api.Attempt{StartedAt: x.StartedAt, EndedAt: x.EndedAt}, now), withoutRepetition(x.Sentence))
 		}
 	}
 	return t.Flush()
@@ -309,14 +309,15 @@ func printResources(line func(key, value string), a api.Attempt) {
 	}
 }
 
-// among says how many machines run an attempt together; "" for one.
-func among(parts []api.Part) string {
+// machineCount returns the number of machines of a multi-machine attempt, and "" for any other.
+func machineCount(parts []api.Part) string {
 	if len(parts) == 0 {
 		return ""
 	}
 	return fmt.Sprintf("%d machines", len(parts))
 }
 
+// gpus lists GPUs by their shortened UUIDs.
 func gpus(uuids []string) string {
 	if len(uuids) == 0 {
 		return "CPU"
@@ -324,15 +325,15 @@ func gpus(uuids []string) string {
 	short := make([]string, len(uuids))
 	for i, u := range uuids {
 		short[i] = u
-		if len(u) > 20 { // both ends: pretended GPUs of one node begin alike
+		if len(u) > 20 { // simulated GPUs differ only at the end
 			short[i] = u[:12] + "…" + u[len(u)-4:]
 		}
 	}
 	return strings.Join(short, " ")
 }
 
-// origin says from where an attempt went on; of the first there is nothing to say.
-func origin(a api.Attempt, checkpoint string) string {
+// originText describes what an attempt continued from. It returns "" for a first attempt.
+func originText(a api.Attempt, checkpoint string) string {
 	files := a.Origin
 	if a.Restored != nil {
 		files += ", as of " + clock(&a.Restored.At)
@@ -396,8 +397,8 @@ func took(a api.Attempt, now time.Time) string {
 	return term.Duration(a.EndedAt.Sub(*a.StartedAt))
 }
 
-// placement says whether an attempt shares its GPU, and whether it was backfilled.
-func placement(a api.Attempt) (text string) {
+// placementText says whether an attempt shares its GPU, and whether it was backfilled.
+func placementText(a api.Attempt) (text string) {
 	if a.Share > 0 {
 		text = "; with " + term.Size(a.Share) + " of a shared GPU"
 	}

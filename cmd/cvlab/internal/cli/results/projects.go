@@ -110,7 +110,7 @@ func printProjects(ios *term.IO, found api.ProjectsAnswer) error {
 	t.Optional("USERS", "COMPLETED", "DISK", "LATEST", "FAILED", "PENDING").Truncated("USERS")
 	for _, x := range list {
 		t.Row(x.Name, fmt.Sprint(x.Experiments), fmt.Sprint(x.Counts[fsm.Running]), fmt.Sprint(x.Counts[fsm.Pending]),
-			fmt.Sprint(x.Counts[fsm.Completed]), fmt.Sprint(x.Counts[fsm.Failed]), best(x), term.Size(x.DiskBytes), strings.Join(x.Users, ", "), term.Ago(x.LastAt, time.Now()))
+			fmt.Sprint(x.Counts[fsm.Completed]), fmt.Sprint(x.Counts[fsm.Failed]), bestText(x), term.Size(x.DiskBytes), strings.Join(x.Users, ", "), term.Ago(x.LastAt, time.Now()))
 	}
 	if err := t.Flush(); err != nil || len(list) == 0 {
 		return err
@@ -122,8 +122,8 @@ func printProjects(ios *term.IO, found api.ProjectsAnswer) error {
 	return nil
 }
 
-// best is a project's best value with its metric and whose it is.
-func best(x api.Project) string {
+// bestText returns a project's best value with its metric and its run.
+func bestText(x api.Project) string {
 	top := cmp.Or(x.Top, x.Best)
 	if top == nil {
 		return "-"
@@ -131,12 +131,14 @@ func best(x api.Project) string {
 	return fmt.Sprintf("%s %s (%s)", rankingOf(x).Metric, display.Number(api.Number(top.Value)), display.BestRun(top.Experiment, top.Failed))
 }
 
-// rankingOf is empty for a project without one. An older node tells only what people chose.
+// rankingOf returns a project's ranking, which may be empty. An older node sends only one that a
+// user has chosen.
 func rankingOf(x api.Project) api.Ranking {
 	return *cmp.Or(x.Ranking, &api.Ranking{Metric: x.Metric, Goal: x.Goal})
 }
 
-// showProject tells of one project, and lists its experiments from the best one down where it is known what is good.
+// showProject applies a patch, if there is one, and prints the project. If it has a ranking, its
+// best experiments come first.
 func showProject(env *cli.Env, cmd *cobra.Command, name string, patch api.ProjectPatch, unread []string) error {
 	c, err := env.Connect()
 	if err != nil {
@@ -184,7 +186,7 @@ func showProject(env *cli.Env, cmd *cobra.Command, name string, patch api.Projec
 	fmt.Fprintln(env.Stdout, env.Text("cli.project_summary", "project", term.Plain(x.Name), "count", x.Experiments, "users", term.Plain(strings.Join(x.Users, ", "))))
 	display.PrintCounts(env.IO, x.Counts, 0)
 	for _, line := range []struct{ name, text string }{
-		{"best", best(x)}, {"metrics", strings.Join(x.Metrics, ", ")}, {"tags", strings.Join(x.Tags, ", ")}, {"notes", x.Notes},
+		{"best", bestText(x)}, {"metrics", strings.Join(x.Metrics, ", ")}, {"tags", strings.Join(x.Tags, ", ")}, {"notes", x.Notes},
 		{"environment", x.Environment}, {"on-resume", x.OnResume}, {"files", filesOfProject(x)}, {"readers", access.ReadersText(x.Private, x.Readers)},
 	} {
 		if line.text != "" && line.text != "-" {
@@ -193,9 +195,9 @@ func showProject(env *cli.Env, cmd *cobra.Command, name string, patch api.Projec
 	}
 	printRules(env.IO, x)
 	q := api.QueueQuery{Project: name, Limit: 10}
-	by := rankingOf(x)
-	if by.Metric != "" {
-		q.Sort = map[string]string{"min": "min.", "max": "-max."}[by.Goal] + by.Metric
+	ranking := rankingOf(x)
+	if ranking.Metric != "" {
+		q.Sort = map[string]string{"min": "min.", "max": "-max."}[ranking.Goal] + ranking.Metric
 	}
 	page, err := c.Queue(cmd.Context(), q)
 	if err != nil {
@@ -203,13 +205,13 @@ func showProject(env *cli.Env, cmd *cobra.Command, name string, patch api.Projec
 	}
 	addDifferingParams(cmd.Context(), c, page.Experiments)
 	fmt.Fprintln(env.Stdout)
-	t := term.NewTable(env.Stdout, "ID", "NAME", "STATUS", strings.TrimSpace("BEST "+strings.ToUpper(by.Metric)), "PARAMS")
+	t := term.NewTable(env.Stdout, "ID", "NAME", "STATUS", strings.TrimSpace("BEST "+strings.ToUpper(ranking.Metric)), "PARAMS")
 	t.Optional("PARAMS").Truncated("NAME")
 	var tied []uint64
 	for _, e := range page.Experiments {
 		value := "-"
-		if v, known := e.Metric(by.Metric); known {
-			reached := map[string]api.Number{"min": v.Min, "max": v.Max}[by.Goal]
+		if v, known := e.Metric(ranking.Metric); known {
+			reached := map[string]api.Number{"min": v.Min, "max": v.Max}[ranking.Goal]
 			value = display.Number(reached)
 			if x.Top != nil && float64(reached) == x.Top.Value {
 				tied = append(tied, e.ID)
@@ -223,13 +225,13 @@ func showProject(env *cli.Env, cmd *cobra.Command, name string, patch api.Projec
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	display.PrintCaveats(env.IO, &by)
+	display.PrintCaveats(env.IO, &ranking)
 	if len(tied) > 1 {
 		slices.Sort(tied)
-		fmt.Fprintf(env.Stderr, "Tied for the best %s: %s\n", term.Plain(by.Metric), display.IDs(tied))
+		fmt.Fprintf(env.Stderr, "Tied for the best %s: %s\n", term.Plain(ranking.Metric), display.IDs(tied))
 	}
-	if by.Guessed {
-		env.Hint("The ranking metric %s is a guess. Set it: cvlab project set %s --metric %s --goal %s", term.Plain(by.Metric), term.Plain(name), term.Plain(by.Metric), by.Goal)
+	if ranking.Guessed {
+		env.Hint("The ranking metric %s is a guess. Set it: cvlab project set %s --metric %s --goal %s", term.Plain(ranking.Metric), term.Plain(name), term.Plain(ranking.Metric), ranking.Goal)
 		return nil
 	}
 	if x.Metric == "" && len(x.Metrics) > 0 {
@@ -254,7 +256,7 @@ func patchOf(metric, goal, keep string) (patch api.ProjectPatch) {
 	return patch
 }
 
-// filesOfProject says how much a project's files take, how long they are kept, and what goes next.
+// filesOfProject describes the size of a project's files, their retention and the next deletion.
 func filesOfProject(x api.Project) string {
 	text := term.Size(x.DiskBytes)
 	if keep := cmp.Or(x.Keep, x.KeepDefault); keep != string(fsm.KeepForever) {
