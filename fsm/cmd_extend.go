@@ -72,8 +72,8 @@ func (c *ExtendSearch) apply(t *tx) Result {
 
 	b := *old
 	s := *old.Spec.Search
-	s.Trials = s.Trials + c.Trials
-	s.Added = s.Added + c.Trials
+	s.Trials += c.Trials
+	s.Added += c.Trials
 	b.Count = s.Trials
 	b.Spec.Search = &s
 	b.Extensions = slices.Concat(old.Extensions, []Extension{{Ordinal: old.Count, ID: t.meta.Experiments + 1}})

@@ -130,8 +130,8 @@ func (t *tx) makeRoomForReports() bool {
 	var deleted []*Report
 	count, size := 0, 0
 	for _, r := range t.reports.all() {
-		count = count + 1
-		size = size + len(r.Text)
+		count++
+		size += len(r.Text)
 		if r.Deleted() {
 			deleted = append(deleted, r)
 		}
@@ -143,8 +143,8 @@ func (t *tx) makeRoomForReports() bool {
 			break
 		}
 		t.drop(r)
-		count = count - 1
-		size = size - len(r.Text)
+		count--
+		size -= len(r.Text)
 	}
 	return fits()
 }

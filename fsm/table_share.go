@@ -180,8 +180,8 @@ func (v View) Shares(now time.Time) Shares {
 	for w, sum := range running { // sums are the same in any order
 		s.GPUTime += sum.GPUTime
 		for _, share := range []*Share{shareOf(s.People, w.Value().user), shareOf(s.Projects, w.Value().project)} {
-			share.GPUTime = share.GPUTime + sum.GPUTime
-			share.GPUs = share.GPUs + sum.GPUs
+			share.GPUTime += sum.GPUTime
+			share.GPUs += sum.GPUs
 		}
 	}
 	return v.redactShares(s)

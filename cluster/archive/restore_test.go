@@ -359,7 +359,7 @@ func TestTailsExtendWhatAnotherMachineHasAdopted(t *testing.T) {
 		must(t, keeper.catalog.AppendTail(run, name, 0, []byte(text)))
 	}
 	adopted := keeper.best(run, snapshot.Quiet).With()
-	adopted.Rev = adopted.Rev + 1
+	adopted.Rev++
 	adopted.Ended = true
 	must(t, keeper.catalog.Put(adopted))
 	tr.finish(run)

@@ -108,7 +108,7 @@ func TestTheLogIsTheSameAfterAKillAtAnyStep(t *testing.T) {
 				keep := rapid.IntRange(0, len(want)-1).Draw(t, "keep")
 				must(t, l.Entries.DeleteRange(uint64(keep+1), uint64(len(want))))
 				want = want[:keep]
-				term = term + 1
+				term++
 			case step == "kill":
 				next, err := os.MkdirTemp(home, "")
 				must(t, err)

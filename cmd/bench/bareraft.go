@@ -67,7 +67,7 @@ func startBareRaft(ctx context.Context, self, dir string) (_ *bareRaft, err erro
 	turn := 0
 	return b, processes.Until(ctx, "a leader", func() (bool, error) {
 		b.leader = "http://" + addresses[turn%3]
-		turn = turn + 1
+		turn++
 		return try(ctx) == nil, nil
 	})
 }

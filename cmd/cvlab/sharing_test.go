@@ -115,8 +115,8 @@ func fourPeopleShare(t *testing.T, daemon string) {
 		var got api.UsageSum
 		for _, row := range usage.Rows {
 			if row.User == name {
-				got.Runs = got.Runs + row.Runs
-				got.GPUSeconds = got.GPUSeconds + row.GPUSeconds
+				got.Runs += row.Runs
+				got.GPUSeconds += row.GPUSeconds
 			}
 		}
 		if got.Runs != runs || got.GPUSeconds <= 0 {

@@ -85,7 +85,7 @@ func wantTablesFit(t *testing.T, width int, command, output string) {
 	inside := false
 	for line := range strings.SplitSeq(output, "\n") {
 		if !inside && strings.Count(line, "\x1b[1m") > 1 {
-			tables = tables + 1
+			tables++
 			inside = true
 		}
 		if inside = inside && line != ""; inside && term.Columns(line) > width {

@@ -150,7 +150,7 @@ func readMemory(key, dir string) (Memory, error) {
 		case anon:
 			m.Total += int64(n)
 		case shared:
-			m.Total = m.Total + int64(n)
+			m.Total += int64(n)
 			m.Shared = int64(n)
 		}
 	}

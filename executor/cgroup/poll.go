@@ -19,8 +19,8 @@ func readCounters(reaper int, pids []int) Usage {
 		}
 		u.CPU += time.Duration(s.TotalTicks) * proc.Tick
 		io := proc.Of(pid).Numbers("io")
-		u.Read = u.Read + io["read_bytes"]
-		u.Written = u.Written + io["write_bytes"]
+		u.Read += io["read_bytes"]
+		u.Written += io["write_bytes"]
 	}
 	return u
 }

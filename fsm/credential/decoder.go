@@ -97,7 +97,7 @@ func (d *decoder) byteAt(at int) (b byte, end int) {
 			break
 		}
 		b = high<<4 | low
-		end = end + 2
+		end += 2
 	}
 	return b, end
 }

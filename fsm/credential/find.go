@@ -59,8 +59,8 @@ func appendLine(all []Found, line string, at int) []Found {
 			name = m[4:6]
 		}
 		if strings.IndexByte(`"'`, line[from]) >= 0 {
-			from = from + 1
-			to = to - 1
+			from++
+			to--
 		}
 		if name := strings.TrimLeft(line[name[0]:name[1]], "-."); IsValue(name, line[from:to]) {
 			all = append(all, Found{Name: name, From: at + from, To: at + to})

@@ -127,7 +127,7 @@ func random(value string) bool {
 		if last != 0 && kind != last {
 			changes++
 		}
-		run = run + 1
+		run++
 		last = kind
 		if run >= 16 && changes >= 5 {
 			return true

@@ -65,9 +65,9 @@ func (ct *copyTracker) copying(n *need, on ...*machine) *Copying {
 				trees = append(trees, in)
 			}
 			c.Nodes = append(c.Nodes, m.Name)
-			c.Done = c.Done + d.done
-			c.Total = c.Total + d.total
-			c.Rate = c.Rate + d.rate
+			c.Done += d.done
+			c.Total += d.total
+			c.Rate += d.rate
 			c.Left = max(c.Left, d.arrives-ct.clock.at)
 		}
 	}

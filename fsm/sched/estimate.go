@@ -441,7 +441,7 @@ func (es *estimator) sweepEnd(all *traces, members []uint64, o Predictions) Esti
 			_, pending := o.Starts[id]
 			if end := all[s].ends(id); end < never {
 				last = max(last, end)
-				ended = ended + 1
+				ended++
 			} else if running || (pending && !all[s].cut) {
 				return never
 			}

@@ -406,7 +406,7 @@ func TestEstimatesAreConsistent(t *testing.T) {
 		l := drawLab(t)
 		for range l.draw(1, 12) {
 			l.add(func(s *fsm.Spec) {
-				s.TimeLimit = s.TimeLimit * fsm.Duration(l.draw(0, 2))
+				s.TimeLimit *= fsm.Duration(l.draw(0, 2))
 				s.Resumable = new(l.draw(0, 1) == 1)
 			})
 			l.pass(tick * time.Duration(l.draw(0, 2)))

@@ -143,7 +143,7 @@ func (rs *reserver) costOf(slots []slot) time.Duration {
 			}
 		}
 		wait = max(wait, left)
-		busy = busy + left/time.Duration(len(slots))
+		busy += left / time.Duration(len(slots))
 	}
 	if !unbounded(slots) {
 		return wait

@@ -113,7 +113,7 @@ func (n *need) awaitedOutsiders(matches []match) any {
 		case v.fits():
 			fit++
 		case t.foreign > 0 && t.foreign+n.couldServe(v.asked) >= n.gpus:
-			freed = freed + 1
+			freed++
 			accounts = append(accounts, t.users...)
 		}
 	}

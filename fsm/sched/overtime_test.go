@@ -96,7 +96,7 @@ func TestRulesHoldOverTime(t *testing.T) {
 			if step < count {
 				l.add(func(s *fsm.Spec) {
 					s.Priority = fsm.Priority(l.draw(-1, 2))
-					s.TimeLimit = s.TimeLimit * fsm.Duration(l.draw(0, 3))
+					s.TimeLimit *= fsm.Duration(l.draw(0, 3))
 					s.Device.Nodes = min(s.Device.Nodes, int(quota)/s.Device.Count)
 				})
 			}

@@ -240,8 +240,8 @@ func (f *prefetcher) placementOn(c *candidate) (placement, bool) {
 		if d == nil {
 			d = f.copies.estimate(in.locatedTree, c.machine, f.copies.copiesTo(c.machine)+added)
 			a.copying = max(a.copying, d.arrives-f.at)
-			space = space + d.space
-			added = added + 1
+			space += d.space
+			added++
 			f.steps += 10
 		}
 		a.ready = max(a.ready, d.arrives)

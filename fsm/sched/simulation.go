@@ -204,7 +204,7 @@ func (sim *simulation) requeuePaused(r *run, e fsm.Experiment, at time.Duration)
 	e.QueuedAt = now
 	e.Served = fsm.Duration(c.Service)
 	e.Paused = &fsm.Paused{Since: now, For: r.request.waiter}
-	e.Pauses = e.Pauses + 1
+	e.Pauses++
 	e.AssignedAs = nil
 	q := s.view.Queued(&e)
 	q.Forecast = c.Forecast

@@ -82,7 +82,7 @@ func (n *need) unfitNodes(matches []match) message.Message {
 			reason = message.New("plan.nodes_lack", "first", reason, "others", few(g.nodes[1:]))
 		}
 		reasons = append(reasons, reason)
-		more = more - len(g.nodes)
+		more -= len(g.nodes)
 	}
 	if more > 0 {
 		reasons = append(reasons, message.New("plan.more_nodes_unfit", "nodes", more))

@@ -299,7 +299,7 @@ func (sl *slicer) cost(b requester, want int, slots ...slot) score {
 				continue
 			}
 			counted = append(counted, r)
-			gpus = gpus + r.gpus
+			gpus += r.gpus
 			best = min(best, v.rank)
 			wait = max(wait, sl.waitClass(v))
 			killed = killed || v.reclaimable

@@ -76,7 +76,7 @@ func Secrets(s *fsm.Spec) []Secret {
 		for _, f := range found {
 			secrets = append(secrets, Secret{Key: f.Name, Text: (*text)[f.From:f.To], at: base + f.From})
 		}
-		base = base + len(*text)
+		base += len(*text)
 		before = *text
 	}
 	return secrets
@@ -126,8 +126,8 @@ func inConfig(text string) []credential.Found {
 			}
 			f := credential.Found{Name: name, From: src.SkipProperties(src.Start(n)), To: src.End(n)}
 			if n.Style&(yaml.DoubleQuotedStyle|yaml.SingleQuotedStyle) != 0 {
-				f.From = f.From + 1
-				f.To = f.To - 1
+				f.From++
+				f.To--
 			}
 			if f.From < f.To {
 				found = append(found, f)

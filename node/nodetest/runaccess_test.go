@@ -470,7 +470,7 @@ func TestLiveOutputMasksAcrossPieces(t *testing.T) {
 	feed := func() (err error) { // next chunk, once the client has caught up
 		if len(seen) == written && len(pieces) > 0 {
 			_, err = in.WriteString(pieces[0])
-			written = written + len(pieces[0])
+			written += len(pieces[0])
 			pieces = pieces[1:]
 		}
 		return err

@@ -187,7 +187,7 @@ func search(seed uint64, best float64) []Trial {
 		x := Trial{ID: uint64(i + 1), Outcome: Completed, Value: peak(lr, best) + 0.003*random.NormFloat64(), Settings: []fsm.Param{number("lr", lr), number("dropout", random.Float64()/2)}}
 		if x.Value < 0.8 {
 			x.Outcome = Stopped
-			x.Value = x.Value - 0.1
+			x.Value -= 0.1
 		}
 		trials[i] = x
 	}

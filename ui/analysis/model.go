@@ -89,7 +89,7 @@ func estimate(ranks []float64, factors []*factor) ([]interval, float64) {
 	m := &model{factors: factors, freedom: float64(len(ranks) - 1)}
 	for _, f := range factors {
 		m.counts = append(m.counts, f.counts())
-		m.freedom = m.freedom - float64(f.levels-1)
+		m.freedom -= float64(f.levels - 1)
 	}
 	if len(factors) == 0 || m.freedom < minFreedom || slices.Min(ranks) == slices.Max(ranks) {
 		return nil, 0
@@ -115,7 +115,7 @@ func estimate(ranks []float64, factors []*factor) ([]interval, float64) {
 			s.low = 0
 		}
 		out[j] = s
-		left = left - s.share
+		left -= s.share
 	}
 	return out, clamp(left)
 }

@@ -184,7 +184,7 @@ func (t tools) file(ctx context.Context, in fileInput) (string, error) {
 	// Cut in the middle of a character.
 	for cut := 0; end < size && cut < utf8.UTFMax && !utf8.Valid(part); cut++ {
 		part = part[:len(part)-1]
-		end = end - 1
+		end--
 	}
 	if !utf8.Valid(part) || strings.ContainsRune(string(part), 0) {
 		return "", fmt.Errorf("%s is not UTF-8 text (%d bytes). The user can download it with: cvlab get %d %s", phrase(in.Path), size, in.ID, phrase(in.Path))

@@ -198,7 +198,7 @@ func (m *matcher) pick(s *metrics.Series, position func(formats.Point) float64, 
 			hasEarlier = true
 		}
 		last = p
-		n = n + 1
+		n++
 	})
 	// The batches below a line such as "Epoch 3 loss=0.5 val_acc=0.9" have its position.
 	trainsOn := s.File == api.OutputFile && hasEarlier && last.Wall > m.best.Wall

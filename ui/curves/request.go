@@ -123,6 +123,6 @@ func WithoutGaps(s *api.MetricSeries) {
 		}
 		*list = kept
 	}
-	s.Count = s.Count - s.Gaps
+	s.Count -= s.Gaps
 	s.Gaps = 0
 }

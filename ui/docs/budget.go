@@ -41,7 +41,7 @@ func (b *budget) exhausted() bool { return b.left < 0 }
 // charge deducts steps from the budget and reports whether there were enough.
 func (b *budget) charge(steps, offset int) bool {
 	if !b.exhausted() {
-		b.left = b.left - steps
+		b.left -= steps
 		b.offset = offset
 	}
 	return !b.exhausted()

@@ -108,8 +108,8 @@ func costlyLine(source string) int {
 	previous := ""
 	count := func(line string) {
 		if strings.Contains(line, "`") && strings.Contains(line, `\|`) {
-			pipes = pipes + strings.Count(line, `\|`)
-			ticks = ticks + strings.Count(line, "`")
+			pipes += strings.Count(line, `\|`)
+			ticks += strings.Count(line, "`")
 		}
 	}
 	for line := range strings.Lines(source) {

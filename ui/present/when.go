@@ -78,16 +78,16 @@ func (c clock) period(text string) (period, bool) {
 	value := day
 	in := c.zone
 	if clock != "" {
-		layout = layout + "T15:04"
+		layout += "T15:04"
 		value = value + "T" + clock
 	}
 	if seconds != "" {
-		layout = layout + ":05"
+		layout += ":05"
 		value = value + seconds + fraction
 	}
 	if zone != "" {
-		layout = layout + "Z07:00"
-		value = value + strings.Replace(strings.ToUpper(zone), " ", "+", 1)
+		layout += "Z07:00"
+		value += strings.Replace(strings.ToUpper(zone), " ", "+", 1)
 	}
 	from, err := time.ParseInLocation(layout, value, in)
 	switch {

@@ -260,7 +260,7 @@ func (f Files) outputRange(ctx context.Context, run runs.Ref, gap outlog.Gap, fr
 			return nil, runs.ErrChanged
 		}
 		data = append(data, c.Data...)
-		from = from + int64(len(c.Data))
+		from += int64(len(c.Data))
 	}
 	return data, nil
 }

@@ -47,7 +47,7 @@ func (m *maskedFile) Read(p []byte) (n int, err error) {
 		}
 	}
 	n = copy(p, m.ahead)
-	m.offset = m.offset + int64(n)
+	m.offset += int64(n)
 	m.ahead = m.ahead[n:]
 	return n, nil
 }

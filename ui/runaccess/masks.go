@@ -129,7 +129,7 @@ func (c *MaskCache) mask(values []string) credential.Mask {
 	if !ok {
 		m = credential.NewMask(values)
 		c.byValues[key] = m
-		c.size = c.size + m.Size()
+		c.size += m.Size()
 	}
 	return m
 }

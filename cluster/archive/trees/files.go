@@ -80,7 +80,7 @@ func transferAll(call func(int, []byte, int64) (int, error), fd int, p []byte, o
 			return io.ErrUnexpectedEOF
 		}
 		p = p[n:]
-		offset = offset + int64(n)
+		offset += int64(n)
 	}
 	return nil
 }
@@ -182,7 +182,7 @@ func sortedNames(dir int, buf []byte) (*nameList, error) {
 		r := nameRef{batch: uint32(len(l.batches))}
 		for _, name := range names {
 			r.start = r.end
-			r.end = r.end + uint16(len(name))
+			r.end += uint16(len(name))
 			l.refs = append(l.refs, r)
 		}
 		l.batches = append(l.batches, strings.Join(names, ""))

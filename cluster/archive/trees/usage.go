@@ -102,7 +102,7 @@ func (c *Cache) Usage(ctx context.Context) (Usage, error) {
 	var scans TreeUsage
 	err := scans.add(ctx, unix.AT_FDCWD, filepath.Join(c.dir, scansDir))
 	free, freeErr := c.free()
-	u.Total = u.Total + scans.Share
+	u.Total += scans.Share
 	u.Free = max(free, 0)
 	return u, errors.Join(err, freeErr)
 }

@@ -134,7 +134,7 @@ func (s signatures) diff(w *bufio.Writer, content io.Reader) error {
 		op := w.AvailableBuffer()
 		if count > 0 {
 			op = binary.AppendUvarint(binary.AppendUvarint(op, uint64(2*count+1)), uint64(first))
-			first = first + count
+			first += count
 			count = 0
 		}
 		if len(literal) > 0 {

@@ -309,7 +309,7 @@ func (d *download) write(ctx context.Context) {
 			return
 		}
 		d.update(func(now time.Time) {
-			d.writing = d.writing - 1
+			d.writing--
 			d.active = now
 			if err != nil {
 				d.plan.rejected(piece.want.Piece)

@@ -151,7 +151,7 @@ func (p *plan) reoffer(i int) {
 func (p *plan) pop(s *source, now time.Time) request {
 	r := s.queue[0]
 	s.queue = s.queue[1:]
-	s.bytes = s.bytes - r.Bytes
+	s.bytes -= r.Bytes
 	s.began = now
 	s.heard = now
 	p.pieces[r.Piece].requests--
@@ -216,7 +216,7 @@ func (p *plan) dispatch(now time.Time) {
 			r := request{Want: p.pieces[i].want, noReferral: noReferral}
 			p.pieces[i].requests++
 			s.queue = append(s.queue, r)
-			s.bytes = s.bytes + r.Bytes
+			s.bytes += r.Bytes
 			sent = true
 			s.send(r)
 		}

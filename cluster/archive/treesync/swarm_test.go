@@ -57,7 +57,7 @@ func simulate(pieces, receivers int, rate float64) (took time.Duration, fromOrig
 			down[f.to]++
 		}
 		for _, f := range active {
-			f.arrived = f.arrived + rate*step.Seconds()/float64(max(up[f.from], down[f.to]))
+			f.arrived += rate * step.Seconds() / float64(max(up[f.from], down[f.to]))
 			f.heard = now
 			if f.arrived < trees.PieceSize {
 				continue

@@ -53,7 +53,7 @@ func (r *recentLogs) StoreLogs(logs []*raft.Log) error {
 			r.bytes = 0
 		}
 		r.entries = append(r.entries, new(*l))
-		r.bytes = r.bytes + len(l.Data)
+		r.bytes += len(l.Data)
 	}
 	old := 0
 	for ; old < len(r.entries)-1 && (len(r.entries)-old > recentEntries || r.bytes > recentBytes); old++ {

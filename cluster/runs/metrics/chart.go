@@ -122,7 +122,7 @@ func joinDrawn(parts []drawn, want int, smoothing float64) []Bucket {
 			b.End += before
 			all = append(all, b)
 		}
-		before = before + p.N
+		before += p.N
 		mean = last
 	}
 	if len(all) <= want {

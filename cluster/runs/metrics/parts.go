@@ -53,10 +53,10 @@ func (r *Run) extendBy(s *Series, parts []part, from, to int64, shift history.Se
 			p.at = &shift.At
 			p.steps, p.epochs = 0, 0
 		}
-		p.steps = p.steps + shift.Steps
-		p.epochs = p.epochs + shift.Epochs
-		from = from - length
-		to = to - length
+		p.steps += shift.Steps
+		p.epochs += shift.Epochs
+		from -= length
+		to -= length
 		if p.len() <= 0 {
 			continue
 		}
@@ -131,8 +131,8 @@ func (r *Run) points(s *Series, from, to int64) ([]Bucket, error) {
 			return nil, err
 		}
 		list = append(list, read.list...)
-		from = from - p.len()
-		to = to - p.len()
+		from -= p.len()
+		to -= p.len()
 	}
 	return list, nil
 }

@@ -172,7 +172,7 @@ func (k *key) sum(points []formats.Point) {
 			k.All.add(&b)
 		}
 		k.Stepped = k.Stepped || math.IsNaN(p.Epoch) || math.Abs(p.Step-p.Epoch) > 1
-		k.N = k.N + 1
+		k.N++
 		k.epoch = p.Epoch
 		k.Head.see(p.Value)
 		k.Trail.see(p)
@@ -344,7 +344,7 @@ func (s *source) feedMarked(data []byte, sink formats.Sink) {
 			n = s.marks[0].end - s.Offset
 		}
 		s.feed(data[:n], sink)
-		s.Offset = s.Offset + n
+		s.Offset += n
 		data = data[n:]
 		if reachesMark && !s.stamped && formats.Finite(s.step) {
 			s.seen = append(s.seen, sighted{Step: s.step, At: s.marks[0].at})

@@ -46,7 +46,7 @@ func (t *trail) add(o trail) {
 	if t.Tail == 0 {
 		t.Since = o.Since
 	}
-	t.Tail = t.Tail + o.Tail
+	t.Tail += o.Tail
 	t.Infinite = t.Infinite || o.Infinite
 }
 
@@ -77,7 +77,7 @@ func judge(all []Series) {
 		switch {
 		case s.trail.Tail > 0 && s.diverged(all, splits[i], w):
 			s.Since = s.trail.Since
-			s.Gaps = s.Gaps - s.trail.Tail
+			s.Gaps -= s.trail.Tail
 			s.All.Last = math.NaN()
 		case s.trail.Finite:
 			s.LastStep = s.trail.Last

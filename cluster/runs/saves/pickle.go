@@ -88,7 +88,7 @@ func walkPickle(f *io.SectionReader, storage func(key string)) Format {
 				return Torn
 			}
 			known = known && err == nil
-			at = at + int64(len(line))
+			at += int64(len(line))
 		}
 		size := binary.LittleEndian.Uint64(number[:])
 		switch {

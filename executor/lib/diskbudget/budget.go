@@ -114,7 +114,7 @@ func (b *Budget) Room(u Use) int64 {
 	var wanted int64
 	for demand, bytes := range b.demands {
 		keep = max(keep, d.Keep(demand.use))
-		wanted = wanted + bytes
+		wanted += bytes
 	}
 	return d.Free - keep - wanted
 }

@@ -87,7 +87,7 @@ func (r *Recorder) sample() error {
 	if _, err := r.times.WriteAt(mark.Encode(), r.next); err != nil {
 		return err
 	}
-	r.next = r.next + markSize
+	r.next += markSize
 	r.size = size
 	return nil
 }

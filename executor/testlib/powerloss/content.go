@@ -29,7 +29,7 @@ func (c *content) read(p []byte, off int64) []byte {
 			clear(rest[:n])
 		}
 		rest = rest[n:]
-		off = off + int64(n)
+		off += int64(n)
 	}
 	return p
 }
@@ -53,7 +53,7 @@ func (c *content) written(p []byte, off int64) *content {
 	for len(p) > 0 {
 		n := copy(next.ownPage(off / pageSize)[off%pageSize:], p)
 		p = p[n:]
-		off = off + int64(n)
+		off += int64(n)
 	}
 	return next
 }

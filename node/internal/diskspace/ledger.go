@@ -138,7 +138,7 @@ func (l *ledger) decide() (stop fsm.Token, cause blame) {
 	for _, token := range l.tokens() {
 		if l.runs[token].active && recent(token) > 0 {
 			writers = append(writers, token)
-			sum = sum + recent(token)
+			sum += recent(token)
 		}
 	}
 	// A third, because the node's snapshots may copy whatever a run writes.

@@ -52,7 +52,7 @@ func explainHTTPS(w http.ResponseWriter, r *http.Request, host string) {
 		curl += " -X " + method
 	}
 	if r.ContentLength != 0 {
-		curl = curl + " -H 'Content-Type: application/json' -d @data.json"
+		curl += " -H 'Content-Type: application/json' -d @data.json"
 		data = "json=data, "
 	}
 	problem := api.NewError(http.StatusUpgradeRequired, detail, message.New("https.hint"))

@@ -201,7 +201,7 @@ func (t *exportTree) addPart(r *pastRun, p api.ExportedPart) {
 		default:
 			own.records = append(own.records, f)
 			merged.records = append(merged.records, f)
-			r.size = r.size + info.Size()
+			r.size += info.Size()
 		}
 	}
 }

@@ -173,8 +173,8 @@ func (g *Guard) investigate(ctx context.Context) {
 		case a.ended.IsZero():
 			running = append(running, a)
 		case time.Since(a.ended) < recently:
-			memory = memory + int64(a.usage.Memory)
-			shm = shm + a.shm
+			memory += int64(a.usage.Memory)
+			shm += a.shm
 		default:
 			continue
 		}

@@ -188,7 +188,7 @@ func seconds(t time.Time) float64 { return float64(t.UnixMilli()) / 1e3 }
 // line lets time pass for one line of the program, and reports whether it is still alive.
 func (p *process) line(took time.Duration) bool {
 	p.now = p.now.Add(took)
-	p.left = p.left - 1
+	p.left--
 	return p.left >= 0
 }
 
@@ -228,8 +228,8 @@ func (p *process) record(name string, value float64, done, batch int) {
 	epoch := done + p.Base
 	steps := p.steps
 	if p.CountsAfter && name == "train_loss" {
-		batch = batch - 1
-		steps = steps - 1
+		batch--
+		steps--
 	}
 	step := map[string]int{"epochs": epoch, "global": 50 * (done*p.Batches + batch), "process": 50 * steps, "epoch": 50 * batch}[p.Counter]
 	row := map[string]any{name: value}
@@ -431,7 +431,7 @@ func (p *process) run() bool {
 				p.say(p.drawn)
 				return false
 			}
-			p.steps = p.steps + 1
+			p.steps++
 			p.stepped = p.now.Add(-instant)
 			if p.Loss != "late" {
 				recordLoss(done, batch)

@@ -81,8 +81,8 @@ func prune(dir string, skip func(string) bool, got *archive.Restored) error {
 		case skip(path[len(dir)+1:]):
 			skipped = append(skipped, path)
 		case info.Mode().IsRegular():
-			got.Files = got.Files + 1
-			got.Bytes = got.Bytes + info.Size()
+			got.Files++
+			got.Bytes += info.Size()
 			if info.ModTime().After(got.AsOf) {
 				got.AsOf = info.ModTime()
 			}

@@ -122,13 +122,13 @@ func (w *loaderWindow) limit(x waiting) string {
 			if (x.workers == 0 && process != x.process) || (x.workers > 0 && c.Elapsed > 0) {
 				continue
 			}
-			fetching = fetching + c.Fetching
-			computing = computing + c.Computing
-			queued = queued + c.Queued
+			fetching += c.Fetching
+			computing += c.Computing
+			queued += c.Queued
 			if old := w.samples[i][process]; old != nil {
-				fetching = fetching - old.Fetching
-				computing = computing - old.Computing
-				queued = queued - old.Queued
+				fetching -= old.Fetching
+				computing -= old.Computing
+				queued -= old.Queued
 			}
 		}
 	}

@@ -170,7 +170,7 @@ func describe(v fsm.View, node string, x exposure) api.AtRisk {
 	}
 	presenter := present.New(v)
 	for _, run := range slices.SortedStableFunc(slices.Values(x.Runs), func(a, b archive.Exposed) int { return cmp.Compare(b.Bytes, a.Bytes) }) {
-		out.Bytes = out.Bytes + run.Bytes
+		out.Bytes += run.Bytes
 		out.NoRoom = out.NoRoom || run.NoRoom
 		if len(out.Largest) == maxLargest {
 			continue

@@ -29,7 +29,7 @@ type group struct {
 // outdate marks the placement of an experiment for another survey. The caller holds mu.
 func (c *Catalog) outdate(experiment uint64) {
 	p := c.placed[experiment]
-	p.changes = p.changes + 1
+	p.changes++
 	p.current = false
 	c.placed[experiment] = p
 }

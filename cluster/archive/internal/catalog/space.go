@@ -130,7 +130,7 @@ func (sp *Space) measure() {
 			evictable[tier] = min(lower, sp.used)
 		}
 		sp.room[tier] = min(room+evictable[tier], sp.Budget.Room(diskbudget.Run))
-		lower = lower + packed[tier]
+		lower += packed[tier]
 	}
 	sp.excess[plan.Extra] = max(sp.excess[plan.Bulk], min(sp.excess[plan.Extra], packed[plan.Extra]))
 	sp.Budget.Offer(diskbudget.Spare, evictable[plan.Bulk])

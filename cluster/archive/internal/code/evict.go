@@ -37,7 +37,7 @@ func (ts *Trees) Evict() (evicted int, err error) {
 	needed, complete := ts.Needed()
 	for _, d := range trees {
 		if info, serr := os.Stat(ts.treePath(d)); serr == nil && complete && !needed[d] && time.Since(info.ModTime()) >= unusedTreeGrace {
-			evicted = evicted + 1
+			evicted++
 			err = errors.Join(err, ts.Delete(d))
 		}
 	}

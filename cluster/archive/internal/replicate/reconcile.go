@@ -223,7 +223,7 @@ func (rc *Reconciler) adopt(ctx context.Context, run runs.Ref, known []*snapshot
 		return nil
 	}
 	s = s.With(tails...)
-	s.Rev = s.Rev + 1
+	s.Rev++
 	s.Ended = true
 	s.At = cmp.Or(s.At, time.Now())
 	s.Verdict = nil

@@ -264,8 +264,8 @@ func (c *choice) write(ctx context.Context, s *snapshot.Snapshot, partial bool) 
 			res.Evidence = runs.Evidence{Cause: runs.CauseTruncated, Path: f.Path}
 			continue
 		}
-		res.Files = res.Files + 1
-		res.Bytes = res.Bytes + f.Content.Size
+		res.Files++
+		res.Bytes += f.Content.Size
 		if f.Modified.After(res.AsOf) {
 			res.AsOf = f.Modified
 		}

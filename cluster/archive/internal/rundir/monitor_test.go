@@ -62,7 +62,7 @@ func (r *monitoredRun) pages(files *Files) (all runs.Page) {
 		must(r.t, err)
 		all.Files = append(all.Files, page.Files...)
 		all.Links = append(all.Links, page.Links...)
-		all.Omitted = all.Omitted + page.Omitted
+		all.Omitted += page.Omitted
 		maps.Copy(all.Symlinks, page.Symlinks)
 		if all.Next = page.Next; all.Next == "" {
 			return all

@@ -106,7 +106,7 @@ func (s *Sender) offer(ctx context.Context, from Source, offers []offer, unread 
 		size := first.Size
 		for offers = offers[1:]; len(offers) > 0 && offers[0].content == first.content && offers[0].Size > 0 && size < frameBytes; offers = offers[1:] {
 			spans = append(spans, offers[0].Span)
-			size = size + offers[0].Size
+			size += offers[0].Size
 		}
 		if first.Size == 0 {
 			source = s.Store // it has the lists

@@ -63,7 +63,7 @@ func (w *wandbRecords) feed(data []byte, each func(record []byte)) {
 			break
 		}
 		in = in[n:]
-		w.offset = w.offset + int64(n)
+		w.offset += int64(n)
 	}
 	w.rest = append(w.rest[:0], in...)
 }

@@ -55,7 +55,7 @@ func scan636ba69a(text []byte, section string) []formerValue {
 		word := string(text[start:at])
 		if n := s.value(word, previous, text[at:], at); n > 0 {
 			previous = ""
-			at = at + n
+			at += n
 			continue
 		}
 		switch lower, split := strings.ToLower(word), formats.SplitWord(strings.TrimRight(word, ".")); {

@@ -334,8 +334,8 @@ func (r *printedReader) record(l *printedLine, at float64, own bool, sink format
 			if !keep {
 				continue
 			}
-			v.name = v.name + suffix
-			key = key + suffix
+			v.name += suffix
+			key += suffix
 		}
 		if !n.Keys.Known[key] && len(n.Keys.Known) >= v.limit() {
 			n.Keys.Dropped++

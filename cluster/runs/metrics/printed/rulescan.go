@@ -110,7 +110,7 @@ func (s *RuleScanner) report() {
 			c.next = 0
 			c.earlier = nil
 		case c.found != nil:
-			c.next = c.next + 1
+			c.next++
 			c.earlier = c.found.Values
 		case c.restart != nil:
 			c.next = 1

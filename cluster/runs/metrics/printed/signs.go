@@ -137,7 +137,7 @@ func readSign(line []byte) (s sign, ok bool) {
 	if c, is := pair(epochOf(), line); is {
 		s.epoch, s.epochs = int(c.done), int(c.all)
 		if epochRich().Match(line) {
-			s.epochs = s.epochs + 1
+			s.epochs++
 			s.fromZero = true
 			s.certain = true
 		}

@@ -110,10 +110,10 @@ func Measure(t Trace, lab Lab, o Outcome) Figures {
 		waits, f.Ends = append(waits, (ends[i]-j.Submit-j.Run).Seconds()), append(f.Ends, ends[i].Seconds())
 		f.MeanWait += waits[i] / count
 		untilStart := (o.Starts[i] - j.Submit).Seconds()
-		f.MeanFirstWait = f.MeanFirstWait + untilStart/count
+		f.MeanFirstWait += untilStart / count
 		f.LongestFirstWait = max(f.LongestFirstWait, untilStart)
 		f.Slowdown += max(1, float64(ends[i]-j.Submit)/float64(max(j.Run, slowdownBound))) / count
-		work = work + float64(j.Run)*float64(j.GPUs)
+		work += float64(j.Run) * float64(j.GPUs)
 		first = min(first, j.Submit)
 	}
 	singles := map[string]float64{}

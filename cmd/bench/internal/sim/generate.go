@@ -59,7 +59,7 @@ func (w Workload) Generate(lab Lab, seed uint64) Trace {
 				j.Run = (run / 100 * time.Duration(80+r.IntN(41))).Round(time.Second)
 			}
 			trace = append(trace, j)
-			work = work + float64(j.Run)*float64(j.GPUs)
+			work += float64(j.Run) * float64(j.GPUs)
 		}
 	}
 	stretch := work / float64(lab.Nodes*lab.GPUs) / w.Load / float64(at)

@@ -110,10 +110,10 @@ func (r Row) average(figure func(Figures) float64) (mean float64) {
 func (r Row) Estimates() (all Estimates) {
 	for _, f := range r.Traces {
 		e := f.Estimates
-		all.Unknown = all.Unknown + e.Unknown
-		all.Before = all.Before + e.Before
-		all.Within = all.Within + e.Within
-		all.After = all.After + e.After
+		all.Unknown += e.Unknown
+		all.Before += e.Before
+		all.Within += e.Within
+		all.After += e.After
 		all.Widths, all.Waits = append(all.Widths, e.Widths...), append(all.Waits, e.Waits...)
 	}
 	return all

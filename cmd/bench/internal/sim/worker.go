@@ -123,7 +123,7 @@ func (c *cluster) withdrawPause(a *attempt) {
 
 // saved publishes the checkpoint of a pause, and ends the attempt if the pause is still wanted.
 func (c *cluster) saved(a *attempt) {
-	a.end = a.end + saveTime
+	a.end += saveTime
 	a.saving = never
 	c.lose(a, saveTime)
 	c.publish(a)

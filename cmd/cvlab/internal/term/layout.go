@@ -172,8 +172,8 @@ func distribute(columns []column, width int) {
 			grew = false
 			for i := range columns {
 				if c := &columns[i]; room > 0 && c.width < limit(*c) {
-					c.width = c.width + 1
-					room = room - 1
+					c.width++
+					room--
 					grew = true
 				}
 			}

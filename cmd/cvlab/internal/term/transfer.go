@@ -36,8 +36,8 @@ func (t *Transfer) Write(b []byte) (int, error) {
 // Skip counts n bytes that need no transfer, such as a file that is already up to date.
 func (t *Transfer) Skip(n int64) {
 	t.change(func() {
-		t.task.Done = t.task.Done + n
-		t.skipped = t.skipped + n
+		t.task.Done += n
+		t.skipped += n
 	})
 }
 

@@ -46,7 +46,7 @@ func RepeatedMismatch(tail []byte, gpus int) (kind fsm.Mismatch, line string) {
 		if found := kernelMismatch(text); found != "" {
 			kind = found
 			line = text
-			count = count + 1
+			count++
 		}
 	}
 	if count < minRepeats*gpus {

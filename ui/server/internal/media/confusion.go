@@ -84,7 +84,7 @@ func (t *table) readyMatrix() *api.Confusion {
 	width := len(rows[0].cells)
 	if len(header) > 0 && isTotal(header[len(header)-1]) {
 		header = header[:len(header)-1]
-		width = width - 1
+		width--
 	}
 	if len(header) == width-1 { // R omits the corner cell
 		header = append([]string{""}, header...)

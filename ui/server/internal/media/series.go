@@ -205,8 +205,8 @@ func natural(a, b string) int {
 			if a[i] != b[j] {
 				return cmp.Compare(a[i], b[j])
 			}
-			i = i + 1
-			j = j + 1
+			i++
+			j++
 			continue
 		}
 		x, y := significant(a, &i), significant(b, &j)

@@ -32,7 +32,7 @@ func TestTrackersNameTheirSteps(t *testing.T) {
 		for _, f := range files {
 			if IsResult(f) {
 				files[n] = f
-				n = n + 1
+				n++
 			}
 		}
 		if got, want := told(Group(files[:n], 1)), short.Replace(c.want); got != want {

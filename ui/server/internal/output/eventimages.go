@@ -27,7 +27,7 @@ func (l *listing) advance(ctx context.Context, from runaccess.Source, run runs.R
 				x = new(media.EventIndex)
 			}
 			kept[f.Path] = x
-			l.images = l.images + len(x.Images)
+			l.images += len(x.Images)
 		}
 		l.indexes = kept
 	}

@@ -33,7 +33,7 @@ func stateWith(t testing.TB, more int) fsm.View {
 	index := uint64(0)
 	now := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 	apply := func(by string, c fsm.Command) fsm.Result {
-		index = index + 1
+		index++
 		now = now.Add(time.Minute)
 		data, err := fsm.Encode(fsm.Entry{By: by, At: now, Command: c})
 		if err != nil {
@@ -406,8 +406,8 @@ func TestMerge(t *testing.T) {
 					sides[side] += must[len(must)-1]
 				}
 				if rapid.IntRange(0, 3).Draw(t, "keeps") > 0 {
-					sides[side] = sides[side] + line
-					kept = kept + 1
+					sides[side] += line
+					kept++
 				}
 			}
 			if kept == 2 {

@@ -149,8 +149,8 @@ func (s *scale) widen(share float64) {
 	if s.high-s.low <= max(1e-9*math.Abs(s.high), 1e-200) {
 		room = max(math.Abs(s.high)*0.05, 0.05)
 	}
-	s.low = s.low - room
-	s.high = s.high + room
+	s.low -= room
+	s.high += room
 }
 
 func (s *scale) place(v float64) (float64, bool) {

@@ -42,7 +42,7 @@ func (b *builder) display(c api.TableColumn, cells []api.TableCell) api.TableCol
 	c.Title = c.Name
 	if b.Percent && c.Goal == string(fsm.Max) && len(means) > 0 && means[0] >= 0 && means[len(means)-1] <= 1 {
 		scale = 100
-		c.Title = c.Title + " (%)"
+		c.Title += " (%)"
 	}
 	switch fsm.Goal(c.Goal) {
 	case fsm.Max:

@@ -170,8 +170,8 @@ func (o *overlay) WriteAt(p []byte, at int64) (n int, err error) {
 			o.changed[number] = block
 		}
 		copied := copy(o.changed[number][at%blockSize:], p[n:])
-		n = n + copied
-		at = at + int64(copied)
+		n += copied
+		at += int64(copied)
 		o.size = max(o.size, at)
 	}
 	return n, nil

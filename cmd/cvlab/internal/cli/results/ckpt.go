@@ -69,8 +69,8 @@ func findCheckpoints(ctx context.Context, c *client.Client, id uint64) (found ch
 				found.Unpublished = append(found.Unpublished, api.Checkpoint{Attempt: f.Attempt, Node: f.Node, NodeID: f.NodeID, Path: name, At: f.ModifiedAt})
 			}
 			k := &found.Unpublished[index[name]]
-			k.Files = k.Files + 1
-			k.Size = k.Size + uint64(f.Size)
+			k.Files++
+			k.Size += uint64(f.Size)
 		}
 		q.Cursor = page.Next
 	}

@@ -107,7 +107,7 @@ type lineCounter struct {
 // Write implements io.Writer.
 func (l *lineCounter) Write(p []byte) (n int, err error) {
 	if len(p) > 0 {
-		l.ended = l.ended + bytes.Count(p, []byte("\n"))
+		l.ended += bytes.Count(p, []byte("\n"))
 		l.open = p[len(p)-1] != '\n'
 	}
 	n, l.err = l.Writer.Write(p)

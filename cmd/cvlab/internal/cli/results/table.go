@@ -178,7 +178,7 @@ func printTable(w io.Writer, t api.MeanTable, l message.Language) error {
 		cells := append(slices.Clone(row.Labels), row.Codes.In(l, "count", row.Count)+interruptedMark(w, row.Interrupted))
 		for _, cell := range row.Cells {
 			if cell.Best {
-				cell.Text = cell.Text + " *"
+				cell.Text += " *"
 				marked = true
 			}
 			cells = append(cells, cell.Text)

@@ -87,7 +87,7 @@ func (w *logWriter) Write(p []byte) (int, error) {
 		}
 		text.Write(rest[:n])
 		w.midLine = rest[n-1] != '\r' && rest[n-1] != '\n'
-		w.offset = w.offset + int64(n)
+		w.offset += int64(n)
 		rest = rest[n:]
 	}
 	if _, err := w.out.Write(text.Bytes()); err != nil {

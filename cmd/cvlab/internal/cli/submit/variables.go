@@ -168,10 +168,10 @@ func (t *caller) exportable(offered map[string]string, image bool) (exported map
 		case name == "PATH": // the run activates its environments itself
 			dirs := slices.DeleteFunc(filepath.SplitList(value), func(dir string) bool { return environmentOf(filepath.Join(dir, "python")) != "" })
 			exported[name] = strings.Join(dirs, ":")
-			room = room - size
+			room -= size
 		default:
 			exported[name] = value
-			room = room - size
+			room -= size
 		}
 	}
 	return exported, withheld
