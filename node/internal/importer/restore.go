@@ -1,7 +1,6 @@
 package importer
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -130,7 +129,10 @@ func (m *importing) restoreCode(ctx context.Context, x *exportedRun) (digest str
 	var s api.CodeSnapshot
 	text, err := readRecord(m.root, path.Join(x.dir, api.ExportCodeList))
 	if err == nil {
-		err = cmp.Or(decodeRecord(text, &s), s.Check())
+		err = decodeRecord(text, &s)
+	}
+	if err == nil {
+		err = s.Check()
 	}
 	if err != nil {
 		return "", err
