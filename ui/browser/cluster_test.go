@@ -68,6 +68,7 @@ func TestCluster(t *testing.T) {
 		at := eval[[]float64](x, `((r) => [r.x + r.width / 2, r.y + r.height / 2])(document.querySelector("[aria-label='gpu-1'] header button").getBoundingClientRect())`)
 		x.steps(chromedp.MouseClickXY(at[0], at[1]))
 		x.read("Drained: not accepting new runs", "[aria-label='gpu-1']")
+		x.settle() // the event can arrive before the response, which keeps the button busy
 		x.steps(chromedp.MouseClickXY(at[0], at[1], chromedp.ClickCount(2)))
 		if after := eval[string](x, places); after != before || eval[bool](x, `!!document.querySelector(".machine [aria-busy=true]")`) {
 			t.Errorf("the cards were at %s, and are at %s", before, after)
