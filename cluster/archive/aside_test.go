@@ -13,6 +13,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive/internal/snapshot"
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/lib/passes"
 	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
@@ -168,14 +169,12 @@ func TestCutPackIsFilledAgain(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	defer keeper.hold(passes.ArchiveScrub)()
 	keeper.start()
 	if err := keeper.copied(m.run, "model.bin", weights); !errors.Is(err, store.ErrDamaged) && !errors.Is(err, store.ErrMissing) && !errors.Is(err, peer.ErrAbsent) {
 		t.Errorf("half a copy was read: %v", err)
 	}
-	if _, err := keeper.store.Scrub(0); err != nil {
-		t.Fatal(err)
-	}
-	must(t, keeper.catalog.Update(m.run.Experiment, nil, nil))
+	keeper.awaitPass(passes.ArchiveScrub)
 	until(t, "the copy again", func() error { return keeper.copied(m.run, "model.bin", weights) })
 	if err := fmt.Errorf("still lost: %d", keeper.store.Lost()); keeper.store.Lost() == 0 {
 		t.Error(err)
