@@ -193,7 +193,7 @@ func (f *Forecaster) projectionAfter(from resumePoint) (forecast.Projection, boo
 		return forecast.Projection{}, false
 	}
 	p, ok := f.projectionOf(from.attempt)
-	if from.anew {
+	if from.fromStart {
 		return p.At(forecast.Progress{}), ok
 	}
 	return p.ResumedAt(from.age()), ok
@@ -204,8 +204,8 @@ func (f *Forecaster) projectionAfter(from resumePoint) (forecast.Projection, boo
 type resumePoint struct {
 	attempt *Attempt
 	at      time.Time // zero for the attempt's end
-	// anew is set if none of the attempt's work is kept.
-	anew bool
+	// fromStart is set if none of the attempt's work is kept.
+	fromStart bool
 }
 
 // age returns how long the attempt had run at the point. Its later work is lost.
@@ -237,11 +237,11 @@ func (v View) resumedFrom(a *Attempt) resumePoint {
 	last := v.lastRun(a.Previous)
 	switch {
 	case last == nil || a.Verdict == VerdictStartedOver || !a.Continues():
-		return resumePoint{attempt: last, anew: true}
+		return resumePoint{attempt: last, fromStart: true}
 	case a.Resumed != nil && last.Class != ClassPaused:
 		return resumePoint{attempt: v.lastRun(a.Resumed.Token), at: a.ResumedAt}
 	}
-	return resumePoint{attempt: last, anew: a.Verdict != VerdictResumed && !v.continuesFromFiles(last)}
+	return resumePoint{attempt: last, fromStart: a.Verdict != VerdictResumed && !v.continuesFromFiles(last)}
 }
 
 // resumesFrom returns the point from which an experiment's next attempt is expected to continue.
@@ -251,12 +251,12 @@ func (v View) resumesFrom(e *Experiment) resumePoint {
 	}
 	last := v.lastRun(e.Token)
 	if last == nil || e.ResumeMode(v.Spec(e)) == ResumeClean || last.Verdict == VerdictStartedOver {
-		return resumePoint{attempt: last, anew: true}
+		return resumePoint{attempt: last, fromStart: true}
 	}
 	if saved := v.Checkpoints(e.ID); len(saved) > 0 && last.Class != ClassPaused {
 		return resumePoint{attempt: v.lastRun(saved[0].Token), at: saved[0].At}
 	}
-	return resumePoint{attempt: last, anew: !v.continuesFromFiles(last)}
+	return resumePoint{attempt: last, fromStart: !v.continuesFromFiles(last)}
 }
 
 // continuesFromFiles reports whether the attempt after a is expected to find a checkpoint among a's
@@ -267,7 +267,7 @@ func (v View) continuesFromFiles(a *Attempt) bool {
 
 // workUpTo returns the run time that has gone into a point, across attempts.
 func (v View) workUpTo(p resumePoint) (work time.Duration) {
-	for ; p.attempt != nil && !p.anew; p = v.resumedFrom(p.attempt) {
+	for ; p.attempt != nil && !p.fromStart; p = v.resumedFrom(p.attempt) {
 		work = min(longestRun, work+p.age())
 	}
 	return work
