@@ -154,9 +154,8 @@ func (o *observer) unfinished(l *look, quiet time.Duration) string {
 // directory.
 func (l *look) before(last file) (earlier []store.Entry) {
 	dir := path.Dir(last.Path)
-	numbered := series(path.Base(dir)) != path.Base(dir)
 	for _, f := range l.saves {
-		if f.Modified().Before(last.Modified()) && (!numbered || path.Dir(f.Path) != dir) {
+		if f.Modified().Before(last.Modified()) && (!numbered(dir) || path.Dir(f.Path) != dir) {
 			earlier = append(earlier, store.Entry{Path: f.Path, Modified: f.Modified(), Content: store.Content{Size: f.size()}})
 		}
 	}
@@ -190,7 +189,7 @@ func (o *observer) madeDir(l *look) string {
 		return ""
 	}
 	for dir := range l.shape.Dirs {
-		if _, old := o.quiet.Shape.Dirs[dir]; old || series(path.Base(dir)) == path.Base(dir) {
+		if _, old := o.quiet.Shape.Dirs[dir]; old || !numbered(dir) {
 			continue
 		}
 		if len(l.tree.Below(dir)) == 0 {
@@ -247,12 +246,17 @@ func series(name string) string {
 	}, name)
 }
 
+// numbered reports whether the last element of a path has a digit.
+func numbered(dir string) bool {
+	return strings.ContainsAny(path.Base(dir), "0123456789")
+}
+
 // role tells the shards of one save apart: rank1.pt in step5/rank1.pt, and 1 in step5_rank1.pt.
 func role(name string) string {
 	dir, base := path.Split(name)
 	numbers := strings.FieldsFunc(base, func(r rune) bool { return r < '0' || r > '9' })
 	switch {
-	case len(numbers) > 1 && series(path.Base(dir)) == path.Base(dir):
+	case len(numbers) > 1 && !numbered(dir):
 		return numbers[len(numbers)-1]
 	case series(dir) != dir:
 		return base

@@ -10,7 +10,7 @@ func TestRhythmFollowsThePauses(t *testing.T) {
 		var r pauseHistory
 		for i := range 50 {
 			written := time.Unix(0, 0).Add(time.Duration(i) * pause)
-			for quiet := time.Duration(0); quiet < pause && r.observe(written, written.Add(quiet)) > 0; {
+			for quiet := time.Duration(0); quiet < pause && r.observe(write{at: written, part: "model.pt"}, written.Add(quiet)) > 0; {
 				quiet += 50 * time.Millisecond
 			}
 		}

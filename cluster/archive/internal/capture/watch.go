@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"iter"
 	"maps"
+	"path"
 	"slices"
 	"time"
 
@@ -205,14 +206,14 @@ func (w *watcher) isQuiet(l *look) bool {
 	writing := false
 	if i := slices.IndexFunc(l.saves, file.heavy); i >= 0 {
 		newest := l.saves[i]
-		writing = w.heavy.observe(newest.written, l.at) > 0
+		writing = w.heavy.observe(w.writeOf(newest), l.at) > 0
 		// However long a save took, the files after its last large one get their time.
 		hasSettled := w.heavy.quiet() < settle && !writing
 		overdue = overdue && (!newest.Checkpoint || hasSettled)
 		overdue = overdue || l.at.Sub(newest.written) > checkpointWait
 	}
 	if i := slices.IndexFunc(l.saves, func(f file) bool { return !f.heavy() }); i >= 0 {
-		writesLight := w.light.observe(l.saves[i].written, l.at) > 0
+		writesLight := w.light.observe(w.writeOf(l.saves[i]), l.at) > 0
 		writing = writing || writesLight
 	}
 	for _, f := range l.saves {
@@ -227,6 +228,22 @@ func (w *watcher) isQuiet(l *look) bool {
 		return true
 	}
 	return !writing && w.unfinished(l, 0) == ""
+}
+
+// writeOf describes the last write to a file. Numbers count the saves, except in a name that the job
+// overwrites and in a new numbered directory, where they count the shards of one save.
+func (w *watcher) writeOf(f file) write {
+	dir := path.Dir(f.Path)
+	_, overwritten := w.quiet.Entry(f.Path)
+	_, isOldDir := w.quiet.Shape.Dirs[dir]
+	part := series(f.Path)
+	switch {
+	case overwritten:
+		part = f.Path
+	case !isOldDir && numbered(dir):
+		part = path.Join(series(dir), path.Base(f.Path))
+	}
+	return write{at: f.written, part: part, open: f.open()}
 }
 
 // report passes a look on to Observe.

@@ -3,9 +3,11 @@ package capture
 import (
 	"crypto/sha256"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/snapshot"
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
@@ -66,6 +68,101 @@ func TestSnapshotsHaveWholeSaves(t *testing.T) {
 				}
 				if len(captured) < c.want {
 					j.t.Errorf("%d of %d saves were captured, want %d", len(captured), c.saves, c.want)
+				}
+			})
+		})
+	}
+}
+
+// The short pauses within one save do not make a job look like one that saves all the time.
+func TestLongSaveIsNotCapturedInParts(t *testing.T) {
+	slowFiles := func(j *fakeJob, writes int, names ...string) {
+		j.writes++
+		var files []*os.File
+		for _, name := range names {
+			j.write(name, "")
+			files = append(files, j.open(name))
+		}
+		for i := range writes {
+			f := files[i%len(files)]
+			_, err := fmt.Fprintf(f, "%0100d", j.writes)
+			j.must(err)
+			j.must(os.Chtimes(f.Name(), time.Now(), time.Now()))
+			j.wait(0.1)
+		}
+		for _, f := range files {
+			j.must(f.Close())
+		}
+	}
+	shards := func(j *fakeJob, prefix string, n int) {
+		for i := range n {
+			j.play(fmt.Sprintf("%s%d.pt 0.3", prefix, i))
+		}
+	}
+	for name, c := range map[string]struct {
+		earlier bool // the save is preceded by one that was captured
+		save    func(j *fakeJob, dir string)
+	}{
+		"a slow file":              {false, func(j *fakeJob, _ string) { slowFiles(j, 20, "model.pt") }},
+		"ranks that write at once": {false, func(j *fakeJob, _ string) { slowFiles(j, 20, "rank0.pt", "rank1.pt") }},
+		"a file that takes long":   {true, func(j *fakeJob, _ string) { slowFiles(j, 150, "model.pt") }},
+		"shards in a directory":    {false, func(j *fakeJob, dir string) { shards(j, dir+"rank", 12) }},
+		"shards that take long":    {true, func(j *fakeJob, dir string) { shards(j, dir+"rank", 40) }},
+		"overwritten long shards":  {true, func(j *fakeJob, _ string) { shards(j, "rank", 40) }},
+		"after quick saves": {false, func(j *fakeJob, dir string) {
+			j.play(strings.Repeat("last.pt 0.2 ", 6) + "last.pt")
+			j.snapshots()
+			j.play(dir + "model.pt")
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			withJob(t, func(j *fakeJob) {
+				save := func(dir string) {
+					j.snapshots()
+					c.save(j, dir)
+					j.play("0.5 " + dir + "optimizer.pt 9")
+				}
+				if c.earlier {
+					save("step1/")
+				}
+				save("step2/")
+				taken := j.snapshots()
+				final := j.end(Succeeded)
+				if len(taken) == 0 {
+					j.t.Fatal("the save was not captured")
+				}
+				for _, s := range taken {
+					if names := differing(s, final); len(names) > 0 {
+						j.t.Errorf("the snapshot at %v differs from the save in %q", s.At, names)
+					}
+				}
+			})
+		})
+	}
+}
+
+// A job that never pauses for a second gets snapshots, however it names its checkpoints.
+func TestQuickSavesAreCaptured(t *testing.T) {
+	for name, c := range map[string]struct {
+		step  func(i int) string
+		saves int
+	}{
+		"numbered files":       {func(i int) string { return fmt.Sprintf("epoch=%d-step=%d.ckpt", i, 7*i) }, 10},
+		"only the last one":    {func(i int) string { return fmt.Sprintf("e%d.pt rm:e%d.pt", i+1, i) }, 10},
+		"numbered directories": {func(i int) string { return fmt.Sprintf("step%d/model.pt", i) }, 10},
+		"a numbered output":    {func(i int) string { return fmt.Sprintf("run1/e%d.pt", i) }, 130},
+		"unrelated names":      {func(i int) string { return strings.Repeat("x", i+1) + ".pt" }, 130},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			withJob(t, func(j *fakeJob) {
+				j.snapshots()
+				for i := range c.saves {
+					j.play(c.step(i) + " 0.5")
+				}
+				if len(j.snapshots()) == 0 {
+					j.t.Errorf("none of %d saves was captured", c.saves)
 				}
 			})
 		})
