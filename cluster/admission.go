@@ -28,7 +28,8 @@ const joinLabel = "join" // of the TLS exporter
 const badToken = "the join token was not accepted: it is mistyped, revoked, or belongs to another cluster; " +
 	"create one on a machine of this cluster with: cvlab token create --join"
 
-// admission lets machines into the cluster, answers what members ask about it, and brings this node in.
+// admission lets machines into the cluster, answers what members ask about it, and brings this node
+// in.
 type admission struct {
 	id         string
 	log        *slog.Logger
@@ -49,8 +50,9 @@ type admission struct {
 	duplicates *duplicates
 }
 
-// join asks the peer for membership and writes down what it gives. The token is proved without being sent, and the peer
-// proves that it knows it too, so neither a relay nor an impostor gains anything.
+// join asks the peer for membership and writes down what it gives. The token is proved without
+// being sent, and the peer proves that it knows it too, so neither a relay nor an impostor gains
+// anything.
 func (ad *admission) join(ctx context.Context, j Joining) error {
 	ctx, cancel := context.WithTimeout(ctx, joinproto.Timeout)
 	defer cancel()
@@ -95,7 +97,8 @@ func (ad *admission) join(ctx context.Context, j Joining) error {
 	return nil
 }
 
-// dialToJoin tries again for some seconds while the peer hangs up or is busy. A peer does that when dozens of machines are installed at once.
+// dialToJoin tries again for some seconds while the peer hangs up or is busy. A peer does that when
+// dozens of machines are installed at once.
 func (ad *admission) dialToJoin(ctx context.Context, peer string) (*mesh.Conn, error) {
 	for pause := 100 * time.Millisecond; ; pause *= 2 {
 		conn, err := ad.mesh.DialUnknown(ctx, peer, joinproto.Protocol)
@@ -106,8 +109,8 @@ func (ad *admission) dialToJoin(ctx context.Context, peer string) (*mesh.Conn, e
 	}
 }
 
-// checkPeer is for a node that has a cluster and is told to join: if the peer's is another one, that must not be passed
-// over in silence. A peer that does not answer proves nothing.
+// checkPeer is for a node that has a cluster and is told to join: if the peer's is another one,
+// that must not be passed over in silence. A peer that does not answer proves nothing.
 func (ad *admission) checkPeer(ctx context.Context, j Joining, f membership.ClusterFile) error {
 	ctx, cancel := context.WithTimeout(ctx, ad.tuning.RPC)
 	defer cancel()
@@ -165,7 +168,8 @@ func (ad *admission) answerJoin(ctx context.Context, caller *mesh.Conn, r joinpr
 		if r.Op == joinproto.OpReturn {
 			return ad.epochs.TakeBack(caller.PeerID(), r.UserChanges)
 		}
-		// A node that is to be recovered may know the epoch only from its state, which have no more than its count.
+		// A node that is to be recovered may know the epoch only from its state, which have no more
+		// than its count.
 		if r.Op != joinproto.OpStatus || mesh.NthEpoch(epoch) < mesh.NthEpoch(own) {
 			return joinproto.Response{Status: joinproto.StatusOutdated, Epoch: own, Error: fmt.Sprintf("the cluster was recovered without this node (epoch %d)", mesh.NthEpoch(own))}
 		}
@@ -189,7 +193,8 @@ func (ad *admission) answerJoin(ctx context.Context, caller *mesh.Conn, r joinpr
 	return joinproto.Response{Status: joinproto.StatusRefused, Error: "the machines run incompatible versions; install the same version of cvlab on both"}
 }
 
-// admit checks the proof and has the leader commit the membership. An unknown token and a false proof are answered alike.
+// admit checks the proof and has the leader commit the membership. An unknown token and a false
+// proof are answered alike.
 func (ad *admission) admit(ctx context.Context, caller *mesh.Conn, r joinproto.Request) joinproto.Response {
 	refuse := func(why string) joinproto.Response {
 		return joinproto.Response{Status: joinproto.StatusRefused, Error: why}
@@ -227,8 +232,8 @@ func (ad *admission) admit(ctx context.Context, caller *mesh.Conn, r joinproto.R
 	return ad.contacts.Admitted(mesh.Prove(secret, channel, mesh.RoleCluster))
 }
 
-// CreateJoinToken makes a token that admits uses machines within ttl. Show it once; what the cluster keeps cannot give
-// it back. by is who asked.
+// CreateJoinToken makes a token that admits uses machines within ttl. Show it once; what the
+// cluster keeps cannot give it back. by is who asked.
 func (ad *admission) CreateJoinToken(ctx context.Context, by string, uses int, ttl time.Duration) (mesh.JoinToken, *fsm.Access, error) {
 	token, err := mesh.NewJoinToken()
 	if err != nil {

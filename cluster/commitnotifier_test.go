@@ -19,8 +19,9 @@ func TestFollowersHearOfCommitsAtOnce(t *testing.T) {
 	}
 }
 
-// With one of three gone, every change waits for the other follower. Connections to it that have died since they were used last, as when
-// it was started again, are found out with the first message.
+// With one of three gone, every change waits for the other follower. Connections to it that have
+// died since they were used last, as when it was started again, are found out with the first
+// message.
 func TestDeadConnectionsHoldUpNoChange(t *testing.T) {
 	all := tunedLab(t, 3, func(o *Tuning) { o.Commit = time.Minute })
 	waitVoters(t, all[0], 3)

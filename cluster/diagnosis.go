@@ -62,8 +62,8 @@ func (d *diagnosis) diskNote(ids []string) message.Message {
 	return message.All(notes)
 }
 
-// OutOfSpace explains that new experiments are rejected because too many voters have a full disk, and
-// names the machines. It returns the zero Message if enough voters have space.
+// OutOfSpace explains that new experiments are rejected because too many voters have a full disk,
+// and names the machines. It returns the zero Message if enough voters have space.
 func (d *diagnosis) OutOfSpace() message.Message {
 	all := d.raft.Voters()
 	short := 0

@@ -147,7 +147,8 @@ func TestAFailedTransferSucceedsOnceTheVoterHasCaughtUp(t *testing.T) {
 	}
 }
 
-// At shutdown, raft drops the futures that are still in its queue. Their callers must return anyway.
+// At shutdown, raft drops the futures that are still in its queue. Their callers must return
+// anyway.
 func TestAQueuedWriteEndsWithItsNode(t *testing.T) {
 	t.Parallel()
 	leader, _ := votingLab(t, func(tuning *Tuning) {

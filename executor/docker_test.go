@@ -35,7 +35,8 @@ esac
 END
 chmod +x docker wrapper/docker`
 
-// fakeDocker runs installDocker in a new directory, and returns the variables of a job that uses it.
+// fakeDocker runs installDocker in a new directory, and returns the variables of a job that uses
+// it.
 func fakeDocker(t *testing.T) (dir string, env []string) {
 	t.Helper()
 	dir = t.TempDir()

@@ -282,8 +282,8 @@ func (c *RemoveDataset) apply(t *tx) Result {
 	return ok()
 }
 
-// datasetAudits recognizes the messages of describeDataset, which only those who see the dataset may
-// read.
+// datasetAudits recognizes the messages of describeDataset, which only those who see the dataset
+// may read.
 var datasetAudits = message.Causes[bool]{
 	"state.audit_dataset_add":      true,
 	"state.audit_dataset_update":   true,

@@ -36,9 +36,9 @@ func (d DeletedFiles) Touches(name string) bool {
 	return slices.ContainsFunc(d, func(f DeletedFile) bool { return subpath.Within(f.Path, name) })
 }
 
-// MayHold returns the attempts of an experiment's lineage in which to look for a path, newest first.
-// If the path was deleted from a run, the list omits the attempts that the run has inherited, or an
-// older version would take its place.
+// MayHold returns the attempts of an experiment's lineage in which to look for a path, newest
+// first. If the path was deleted from a run, the list omits the attempts that the run has
+// inherited, or an older version would take its place.
 func (v View) MayHold(experiment uint64, name string) []*Attempt {
 	attempts := slices.Collect(v.Lineage(experiment))
 	slices.Reverse(attempts)

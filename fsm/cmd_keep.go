@@ -70,7 +70,8 @@ func (c *SetKeep) apply(t *tx) Result {
 	return ok()
 }
 
-// resetKeepSince resets a project's KeepSince if its retention period or one of its goals has changed.
+// resetKeepSince resets a project's KeepSince if its retention period or one of its goals has
+// changed.
 func (t *tx) resetKeepSince(p *Project, old *Project) {
 	if old == nil {
 		old = &Project{}
@@ -171,7 +172,8 @@ func (x *Expiries) Of(e *Experiment) (time.Time, Kept) {
 }
 
 // retainedSince returns the time from which a run's retention period counts. A moved run counts as
-// if it had ended on arrival, so that neither it nor the best run that it surpasses expires at once.
+// if it had ended on arrival, so that neither it nor the best run that it surpasses expires at
+// once.
 func (e *Experiment) retainedSince() time.Time {
 	if e.ArrivedAt.After(e.EndedAt) {
 		return e.ArrivedAt

@@ -9,7 +9,8 @@ import (
 // Project is what people say of the experiments that share its name.
 type Project struct {
 	Name string `json:"name"`
-	// Metric is what its experiments are compared by, and Goal whether less or more is better; both or none is set.
+	// Metric is what its experiments are compared by, and Goal whether less or more is better; both
+	// or none is set.
 	Metric string   `json:"metric,omitempty"`
 	Goal   Goal     `json:"goal,omitempty"`
 	Tags   []string `json:"tags,omitempty"`

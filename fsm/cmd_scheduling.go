@@ -29,8 +29,8 @@ type Scheduling struct {
 	// TimeSlicing lets the planner pause resumable experiments that have run for MinSlice.
 	TimeSlicing bool     `json:"time_slicing,omitempty"`
 	MinSlice    Duration `json:"min_slice,omitempty"`
-	// AvoidOutside keeps runs off GPUs on which someone else has recently computed outside the queue.
-	// OutsideDecided is false in an upgraded cluster until an administrator has set it.
+	// AvoidOutside keeps runs off GPUs on which someone else has recently computed outside the
+	// queue. OutsideDecided is false in an upgraded cluster until an administrator has set it.
 	AvoidOutside   bool `json:"avoid_outside,omitempty"`
 	OutsideDecided bool `json:"outside_decided,omitempty"`
 }

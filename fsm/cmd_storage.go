@@ -24,8 +24,8 @@ type ReportStorage struct {
 	Detail message.Message `json:"detail,omitzero"`
 }
 
-// bareShortages recognizes the Detail with which older releases report StorageShort. Newer ones name
-// the cause and its remedy.
+// bareShortages recognizes the Detail with which older releases report StorageShort. Newer ones
+// name the cause and its remedy.
 var bareShortages = message.Causes[bool]{"storage.short": true}
 
 // NamesRemedy reports whether the Detail of a storage problem says what to do about it.

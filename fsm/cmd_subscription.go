@@ -61,8 +61,8 @@ type Subscription struct {
 	// URL is a notification address in the syntax of package channel. It contains secrets.
 	URL string  `json:"url"`
 	On  []Event `json:"on,omitempty"`
-	// Machines subscribes to storage problems, and to every unreachable machine, not only those with
-	// the user's runs.
+	// Machines subscribes to storage problems, and to every unreachable machine, not only those
+	// with the user's runs.
 	Machines  bool      `json:"machines,omitempty"`
 	Language  string    `json:"language,omitempty"`
 	CreatedAt time.Time `json:"created_at"`

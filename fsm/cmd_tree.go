@@ -250,7 +250,8 @@ const (
 	DropEvicted DropReason = "evicted"
 	// DropLost reports content that is missing or has changed, and is never rejected.
 	DropLost DropReason = "lost"
-	// DropUnwanted calls off a transfer. It is the only reason that others than the machine may give.
+	// DropUnwanted calls off a transfer. It is the only reason that others than the machine may
+	// give.
 	DropUnwanted DropReason = "unwanted"
 )
 

@@ -36,8 +36,8 @@ func (w *Withheld) HasFile(path string) bool {
 	return w.AllFiles || slices.Contains(w.Files, crc32.ChecksumIEEE([]byte(path)))
 }
 
-// Withhold adds to Experiment.Withheld. It never opens a part, because the experiment may still have
-// files of an earlier import.
+// Withhold adds to Experiment.Withheld. It never opens a part, because the experiment may still
+// have files of an earlier import.
 type Withhold struct {
 	Experiment uint64   `json:"experiment"`
 	Parts      Withheld `json:"parts"`

@@ -16,7 +16,8 @@ type Row struct {
 	Epoch Real `json:"epoch"`
 	// Values is parallel to Results.Metrics. A metric that was not measured at Step is NaN.
 	Values []Real `json:"values"`
-	// Final has bit i set if Values[i] is a test result of the whole run instead of a value at Step.
+	// Final has bit i set if Values[i] is a test result of the whole run instead of a value at
+	// Step.
 	Final uint32 `json:"final,omitempty"`
 	// Source is zero if it is unknown.
 	Source RowSource `json:"source,omitzero" since:"18"`

@@ -81,8 +81,8 @@ func (e *Experiment) ReadWith() string {
 	return e.Results.Rules
 }
 
-// ResultAttempt returns the attempt whose output holds an experiment's results, or nil if it has not
-// started or its files were deleted.
+// ResultAttempt returns the attempt whose output holds an experiment's results, or nil if it has
+// not started or its files were deleted.
 func (v View) ResultAttempt(e *Experiment) *Attempt {
 	if a := v.Attempt(e.Token); a != nil && !a.StartedAt.IsZero() && !a.FilesDeleted {
 		return a

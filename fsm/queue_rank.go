@@ -34,8 +34,8 @@ func (f *Forecaster) rankedForecastOf(e *Experiment, b *Batch) rankedForecast {
 	return rankedForecast{left, f.length(e, b, left)}
 }
 
-// length returns the run time by which an experiment is ranked if it cannot be paused. No time limit
-// gives it a worse rank than omitting the limit would.
+// length returns the run time by which an experiment is ranked if it cannot be paused. No time
+// limit gives it a worse rank than omitting the limit would.
 func (f *Forecaster) length(e *Experiment, b *Batch, left forecast.Forecast) time.Duration {
 	limit := b.Spec.TimeLimit
 	switch {

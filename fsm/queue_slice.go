@@ -11,8 +11,8 @@ import (
 const serviceFactor = 2
 
 // Rank orders pending and running experiments of one priority for time-slicing. The smaller rank
-// has the better claim to a GPU. It is the key of the queue order, without the rules that apply only
-// to pending experiments, such as moves.
+// has the better claim to a GPU. It is the key of the queue order, without the rules that apply
+// only to pending experiments, such as moves.
 type Rank int64
 
 // Contender is a pending or running experiment that competes for GPUs.

@@ -7,8 +7,8 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// SmallCode is the size in bytes up to which shipped code outlives the files of its runs, like their
-// config, so that they can be rerun. The archive evicts such code when it needs the space.
+// SmallCode is the size in bytes up to which shipped code outlives the files of its runs, like
+// their config, so that they can be rerun. The archive evicts such code when it needs the space.
 const SmallCode = 2 << 20
 
 // deletedCode marks shipped code that machines delete, until a new submission refers to it.

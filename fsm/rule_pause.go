@@ -154,7 +154,8 @@ func (t *tx) afterPause(e *Experiment, a *Attempt) {
 	t.put(&newest)
 }
 
-// releaseCheckpoints clears Kept on the checkpoints of an experiment for which release returns true.
+// releaseCheckpoints clears Kept on the checkpoints of an experiment for which release returns
+// true.
 func (t *tx) releaseCheckpoints(experiment uint64, release func(*Checkpoint) bool) {
 	for _, old := range t.view().Checkpoints(experiment) {
 		if old.Kept && release(old) {

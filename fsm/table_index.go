@@ -36,8 +36,8 @@ type queueEntry struct {
 	timeLimit Duration
 	slots     int32
 	moved     Moved
-	// distinct is set if the experiment's forecast may differ from its siblings', because it has had
-	// an attempt or has its own options. ordinary is as in Queued.
+	// distinct is set if the experiment's forecast may differ from its siblings', because it has
+	// had an attempt or has its own options. ordinary is as in Queued.
 	distinct, inSweep, ordinary bool
 }
 

@@ -11,8 +11,8 @@ import (
 )
 
 // Search is a sweep whose values are chosen from ranges. Its trials are created up front, by Submit
-// or ExtendSearch, so they are counted, held and cancelled like those of a grid. Each trial gets its
-// values with its first Assign.
+// or ExtendSearch, so they are counted, held and cancelled like those of a grid. Each trial gets
+// its values with its first Assign.
 type Search struct {
 	Method SearchMethod `json:"method"`
 	Trials int          `json:"trials"`

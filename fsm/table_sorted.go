@@ -44,8 +44,8 @@ const pageDegree = 16
 // Each type of entry needs its own instantiation of the B-tree, which takes most of a second to
 // compile. The constructors below trade the speed of a map against that.
 
-// newSorted returns a map that stores its values as interfaces, and so shares its instantiation with
-// all maps of the same key type.
+// newSorted returns a map that stores its values as interfaces, and so shares its instantiation
+// with all maps of the same key type.
 func newSorted[K, V any](order func(a, b K) int) sorted[K, V] {
 	l := &layout[K, V, K, any]{
 		less:   func(a, b entry[K, any]) bool { return order(a.key, b.key) < 0 },

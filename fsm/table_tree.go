@@ -25,8 +25,8 @@ type Platform struct {
 	Arch string `json:"arch,omitempty"`
 	// Glibc is a version such as "2.35".
 	Glibc string `json:"glibc,omitempty"`
-	// CUDA is a version such as "12.4": the newest that a machine's driver supports, or the one that
-	// an environment was built for.
+	// CUDA is a version such as "12.4": the newest that a machine's driver supports, or the one
+	// that an environment was built for.
 	CUDA string `json:"cuda,omitempty"`
 	// Targets lists the GPU architectures for which an environment's PyTorch was compiled, such as
 	// "sm_80 sm_90 compute_90". It is empty if they are unknown, and on a machine.

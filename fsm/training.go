@@ -17,7 +17,7 @@ const (
 // TrainingKey is the parameter that numbers trainings whose difference is unknown.
 const TrainingKey = "training"
 
-// TrainingState says whether a training has finished.
+// TrainingState tells a finished training from an unfinished one.
 type TrainingState string
 
 // The values of TrainingState.

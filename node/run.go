@@ -151,7 +151,8 @@ func (n *Node) Run(ctx context.Context) error {
 	return errors.Join(err, n.closers.closeAll())
 }
 
-// runMesh runs the mesh. The cluster member closes it when it cuts the node off from the others, and then ends with the reason.
+// runMesh runs the mesh. The cluster member closes it when it cuts the node off from the others,
+// and then ends with the reason.
 func (n *Node) runMesh(ctx context.Context) error {
 	err := n.mesh.Run(ctx)
 	if err == nil {

@@ -72,9 +72,9 @@ func (n *Node) cannotRun() message.Message {
 	return n.noAccess
 }
 
-// watchAccess announces whether the machine runs experiments: once it passes a self-test that it had
-// failed, and whenever the cluster's rule for accounts makes access to the data directory matter or
-// stop mattering.
+// watchAccess announces whether the machine runs experiments: once it passes a self-test that it
+// had failed, and whenever the cluster's rule for accounts makes access to the data directory
+// matter or stop mattering.
 func (n *Node) watchAccess(ctx context.Context) error {
 	hadFailed := n.unable.Load() != nil
 	n.repeatTrial(ctx, n.runner.Supervisor(), retryTrialAfter)

@@ -40,7 +40,8 @@ func (r Redundancy) SetLeaving(leaving bool) { r.a.service.SetLeaving(leaving) }
 func (r Redundancy) Staying(ctx context.Context) map[string]bool { return r.a.service.Staying(ctx) }
 
 // HandOver gives the files of some experiments a first or also a second copy on the machines that
-// stay, as far as they have room. It reports whether another transfer of one of them is in progress.
+// stay, as far as they have room. It reports whether another transfer of one of them is in
+// progress.
 func (r Redundancy) HandOver(ctx context.Context, experiments []uint64, second bool) (busy bool) {
 	return r.a.service.HandOver(ctx, experiments, second)
 }

@@ -68,7 +68,8 @@ func (tr *training) awaitPoint(m *machine, want map[string]string) {
 	})
 }
 
-// restored returns the files that a machine restores; links as "-> target", empty directories as "/".
+// restored returns the files that a machine restores; links as "-> target", empty directories as
+// "/".
 func (tr *training) restored(t *testing.T, m *machine) (map[string]string, Restored, string) {
 	t.Helper()
 	into := filepath.Join(t.TempDir(), "into")

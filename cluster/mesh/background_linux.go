@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Background marks a mesh connection as bulk traffic: the kernel queues few unsent bytes for it, and
-// its packets get a low priority. Both are hints, so errors and other connections are ignored.
+// Background marks a mesh connection as bulk traffic: the kernel queues few unsent bytes for it,
+// and its packets get a low priority. Both are hints, so errors and other connections are ignored.
 func Background(conn net.Conn) {
 	const (
 		unsent     = 512 << 10

@@ -12,7 +12,8 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 )
 
-// ErrDamaged marks files in the data directory that this program cannot go on from; see DamageError.
+// ErrDamaged marks files in the data directory that this program cannot go on from; see
+// DamageError.
 var ErrDamaged = errors.New("this machine's cluster state is damaged")
 
 // DamageError says which file is damaged, how, and what a person can do. It is an ErrDamaged.
@@ -35,7 +36,8 @@ func Damage(file, part string, err error) error {
 // Unwrap gives ErrDamaged and the cause.
 func (e *DamageError) Unwrap() []error { return []error{ErrDamaged, e.Err} }
 
-// Error gives one paragraph: what is damaged, what it means for what runs here, and the commands that lead out.
+// Error gives one paragraph: what is damaged, what it means for what runs here, and the commands
+// that lead out.
 func (e *DamageError) Error() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s is damaged (", e.File)
@@ -65,8 +67,9 @@ func (e *DamageError) peer() string {
 	return e.Peer
 }
 
-// Quarantine moves files or directories of a data directory to where damaged ones are kept for whoever wants to look at them, and
-// gives that directory. Those that are not there are passed over.
+// Quarantine moves files or directories of a data directory to where damaged ones are kept for
+// whoever wants to look at them, and gives that directory. Those that are not there are passed
+// over.
 func Quarantine(dataDir string, now time.Time, names ...string) (string, error) {
 	kept := QuarantineDir(dataDir, now)
 	for _, name := range names {

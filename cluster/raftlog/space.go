@@ -14,8 +14,8 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/passes"
 )
 
-// Space monitors the free space of the data directory. It keeps space for the log, and a reserve for
-// the node's other essential writes.
+// Space monitors the free space of the data directory. It keeps space for the log, and a reserve
+// for the node's other essential writes.
 type Space struct {
 	dir     string
 	limits  DiskLimits
@@ -81,8 +81,8 @@ func RoomToStart(dir string, limits DiskLimits, meter diskbudget.Meter, member b
 	return nil
 }
 
-// Run measures until ctx ends. It never ends the node: a disk that cannot be measured may still take writes, and one
-// that does not is noticed where they are made.
+// Run measures until ctx ends. It never ends the node: a disk that cannot be measured may still
+// take writes, and one that does not is noticed where they are made.
 func (s *Space) Run(ctx context.Context, control *passes.Control) error {
 	for pause := time.Duration(0); control.Sleep(ctx, passes.DiskState, pause) == nil; pause = time.Second {
 		if err := s.step(); err != nil {

@@ -47,7 +47,8 @@ func GapOf(r *fsm.Restored) Gap {
 }
 
 // HasAllUsable reports whether the attempt got everything that another could resume from, so that
-// the earlier files may be deleted once it has passed them. A torn save is of no use to any attempt.
+// the earlier files may be deleted once it has passed them. A torn save is of no use to any
+// attempt.
 func (g Gap) HasAllUsable() bool { return g == GapNone || g == GapSaveReverted || g == GapSaveDropped }
 
 // HasSave reports whether the attempt certainly got a usable save, if the earlier one wrote any.

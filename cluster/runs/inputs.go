@@ -17,7 +17,8 @@ import (
 
 // InputsFile is the file in a run's directory that holds its Inputs, as compressed JSON. It is
 // written before the launch, and replaced when the inputs are removed. The job can change it, so
-// readers must not trust it. The worker's other notes about the start have names that begin with it.
+// readers must not trust it. The worker's other notes about the start have names that begin with
+// it.
 const InputsFile = ".cvlab-inputs"
 
 // maxInputs is the maximum number of bytes of JSON that are read from a manifest.

@@ -83,8 +83,8 @@ type Page struct {
 	Files []File
 	// Links has the symbolic links of this part that point to a file or directory of the run.
 	Links []Link `json:",omitempty"`
-	// Symlinks has the targets of all symbolic links of this part as the job wrote them, and Modes the
-	// permissions of its files, by path. Older releases send neither.
+	// Symlinks has the targets of all symbolic links of this part as the job wrote them, and Modes
+	// the permissions of its files, by path. Older releases send neither.
 	Symlinks map[string]string      `json:",omitempty"`
 	Modes    map[string]fs.FileMode `json:",omitempty"`
 	// Missing has the files of this part whose content no reachable machine has. Lost is set if
@@ -94,8 +94,8 @@ type Page struct {
 	// Environments lists the directories of Python environments that the job has built. Their files
 	// are not results, and are left out.
 	Environments []string `json:",omitempty"`
-	// Omitted counts the entries that are not shown: links that leave the run, pipes, devices, names
-	// that are not valid text, and paths that are too deep.
+	// Omitted counts the entries that are not shown: links that leave the run, pipes, devices,
+	// names that are not valid text, and paths that are too deep.
 	Omitted int
 	Next    string // cursor of the next page; empty after the last
 	// Source is the ID of the machine that listed the files: the run's own, or one that has a copy.

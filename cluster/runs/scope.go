@@ -12,7 +12,8 @@ type Scope []Period
 type Period struct {
 	From time.Time `json:"from"`
 	To   time.Time `json:"to"`
-	// Parallel is set if other trainings ran meanwhile. Only its Files are then known to be its own.
+	// Parallel is set if other trainings ran meanwhile. Only its Files are then known to be its
+	// own.
 	Parallel bool     `json:"parallel,omitempty"`
 	Files    []string `json:"files,omitempty"`
 }

@@ -122,7 +122,8 @@ func (l petsLab) providesAtPaths() {
 	}
 }
 
-// keepsDownloadsShared puts a dataset into a data/ that is a link to the user's or a shared directory.
+// keepsDownloadsShared puts a dataset into a data/ that is a link to the user's or a shared
+// directory.
 func (l petsLab) keepsDownloadsShared() {
 	l.sh(`echo 'ls data/extra/cat; mkdir data/mnist || echo "downloaded before"' >get.sh
 for machine in m1 m2 m2; do run -f --device $machine --dataset pets=data/extra -- sh get.sh; done; rm get.sh`, "3.png", "downloaded before")

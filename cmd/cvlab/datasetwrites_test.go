@@ -83,7 +83,8 @@ func (l viewLab) wantWrites(id uint64, want ...string) {
 }
 
 func (l viewLab) keepsEveryKindOfFile(machine string) {
-	// Mounting train by itself replaces its links, and opening a file copies it. Neither is a write.
+	// Mounting train by itself replaces its links, and opening a file copies it. Neither is a
+	// write.
 	id := l.first(l.sh(`run --device ` + machine + ` --dataset shots --dataset shots:train=/cvlab-test/train -- sh -ec 'cd data/shots
 : >>opened; echo rewritten >rewritten; echo more >>changed; cp -p train/other swapped
 ln -sfn /other/train latest; ln -sfn /other/opened train/moved

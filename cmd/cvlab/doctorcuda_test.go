@@ -15,7 +15,8 @@ import (
 	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
-// A member's doctor tests CUDA on each idle GPU of a root node, against stubs of NVIDIA's libraries.
+// A member's doctor tests CUDA on each idle GPU of a root node, against stubs of NVIDIA's
+// libraries.
 func TestDoctorTestsCUDA(t *testing.T) {
 	needs.Slow(t)
 	gcc := needs.Program(t, "gcc", "gcc")

@@ -52,7 +52,8 @@ open(edited.__file__, "w").write("STATE = \"edited\"")
 os.symlink("/bin/echo", sys.prefix + "/bin/added")
 os.system("added install\"ed\"; python " + sys.argv[1])' train.py`
 
-// replacePythonPath ends a submission whose run sees no GPU only if the hooks load without PYTHONPATH.
+// replacePythonPath ends a submission whose run sees no GPU only if the hooks load without
+// PYTHONPATH.
 const replacePythonPath = ` --gpus 0 -- env PYTHONPATH=. CUDA_VISIBLE_DEVICES=0 python -c 'import os; print("sees [%s]" % os.getenv("CUDA_VISIBLE_DEVICES"))'`
 
 func needsVenv(t *testing.T) {

@@ -9,9 +9,9 @@ import (
 	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
-// trainsFourEpochs logs epochs from 1 and names checkpoints from 0. The accuracy peaks in the second
-// epoch, at 0.8 plus the first argument in hundredths. The run with 4 reaches the highest value and
-// fails.
+// trainsFourEpochs logs epochs from 1 and names checkpoints from 0. The accuracy peaks in the
+// second epoch, at 0.8 plus the first argument in hundredths. The run with 4 reaches the highest
+// value and fails.
 const trainsFourEpochs = `out=outputs/09-15-0$1; mkdir -p $out
 e=0
 for acc in 6 8 7 5; do

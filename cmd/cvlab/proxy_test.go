@@ -135,7 +135,8 @@ func TestHostNamesAndReverseProxy(t *testing.T) {
 		expectText(t, "a request from "+origin, send("POST", proxy+"/api/devices/m1/resume", "", "Cookie", cookie, "Origin", origin), want)
 	}
 
-	// The command line signs in, uploads more than nginx's default limit, and follows a running job.
+	// The command line signs in, uploads more than nginx's default limit, and follows a running
+	// job.
 	ana := newPerson(t, "SSL_CERT_FILE="+trusted)
 	login := *ana
 	login.env = append([]string{"CVLAB_TOKEN=" + l.tokenOf("ana")}, ana.env...)

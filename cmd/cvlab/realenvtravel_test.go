@@ -32,7 +32,8 @@ func TestRealCondaEnvironmentTravels(t *testing.T) {
 			if o.noMounts {
 				prefix = l.machines[1].args[1]
 			}
-			// OpenSSL has the path of its certificates compiled in, and pip is a real console script.
+			// OpenSSL has the path of its certificates compiled in, and pip is a real console
+			// script.
 			l.sh(`cvlab run -f --device m3 --gpus 0 -- sh -ec 'pip --version; python -c "
 import os, ssl, sys
 path = ssl.get_default_verify_paths().openssl_cafile

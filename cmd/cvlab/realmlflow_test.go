@@ -8,8 +8,8 @@ import (
 	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
-// trackedRun defines submit, which runs a script to its end, and curves and series, which print what
-// cvlab has read of it.
+// trackedRun defines submit, which runs a script to its end, and curves and series, which print
+// what cvlab has read of it.
 const trackedRun = `py=$FRAMEWORKS/bin/python; quiet="env MLFLOW_DISABLE_TELEMETRY=true DO_NOT_TRACK=true"
 mkdir p; cd p
 submit() { id=$(hold --code . -- $quiet $py "$@"); finish $id >&2; }

@@ -16,8 +16,8 @@ import (
 	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
-// loadWeights loads a file of each repository that it is given, and a torch hub checkpoint and entry
-// point of the first.
+// loadWeights loads a file of each repository that it is given, and a torch hub checkpoint and
+// entry point of the first.
 const loadWeights = `import os, sys
 import huggingface_hub, torch
 for name in sys.argv[1:]:

@@ -155,8 +155,8 @@ func commandsPage() string {
 	return b.String()
 }
 
-// splitFlags returns the flags that the reference describes under c, and a sentence that names those
-// that it describes under run or up.
+// splitFlags returns the flags that the reference describes under c, and a sentence that names
+// those that it describes under run or up.
 func splitFlags(c *cobra.Command) (own *pflag.FlagSet, shared string) {
 	name := map[string]string{
 		"rerun": "run", "retry": "run", "shell": "run", "ssh-config": "run", "join": "up", "install": "up",

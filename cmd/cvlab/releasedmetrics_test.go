@@ -54,7 +54,8 @@ func TestReleasedMetricNamesStay(t *testing.T) {
 	})
 }
 
-// formerNames asks for names that release 636ba69a or e41a3922 read. Its argument maps inputs to runs.
+// formerNames asks for names that release 636ba69a or e41a3922 read. Its argument maps inputs to
+// runs.
 const formerNames = `
 import json, sys
 import cvlab_client as saved, current

@@ -148,8 +148,8 @@ func (r *recipe) RoundTrip(request *http.Request) (*http.Response, error) {
 	return http.DefaultTransport.RoundTrip(request)
 }
 
-// expect signs in with a new browser, starting at the node's own address. want is "USER as ROLE", or
-// a part of the error.
+// expect signs in with a new browser, starting at the node's own address. want is "USER as ROLE",
+// or a part of the error.
 func (r *recipe) expect(account providertest.Claims, want string) {
 	r.t.Helper()
 	r.provider.SetAccount(account, providertest.Claims{"sub": account["sub"], "email": account["email"]})

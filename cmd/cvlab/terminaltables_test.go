@@ -13,7 +13,8 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// pipedWord matches the words that only piped output keeps. The IDs of some tokens begin with "node-".
+// pipedWord matches the words that only piped output keeps. The IDs of some tokens begin with
+// "node-".
 var pipedWord = regexp.MustCompile(`(?i)\b(experiments?\b|nodes?\s)`)
 
 // Every table fits a real terminal of 80 and of 120 columns, also with long and wide names.

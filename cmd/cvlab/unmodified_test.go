@@ -164,7 +164,8 @@ func TestRealFrameworksResume(t *testing.T) {
 			}
 
 			each("to reach the first gate", func(_ uint64, g gates) bool { return g.reached(drainedAt) })
-			// A script that waits at its gate uses up the time for a checkpoint and the grace period.
+			// A script that waits at its gate uses up the time for a checkpoint and the grace
+			// period.
 			if _, errs, code := first.cvlabWithin(5*time.Minute, "drain", first.Name, "--now", "--yes"); code != 0 {
 				t.Fatalf("drain: exit code %d: %s", code, errs)
 			}

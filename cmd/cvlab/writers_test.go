@@ -178,7 +178,8 @@ func (l viewLab) endWriter(id uint64, m *machine, ending string) bool {
 	return status == fsm.Completed && ending != "success"
 }
 
-// writeInTerminal runs a writer without cvlab. It returns its files, and the output of listDatasets.
+// writeInTerminal runs a writer without cvlab. It returns its files, and the output of
+// listDatasets.
 func (l viewLab) writeInTerminal(script, mark string) (map[string]string, string) {
 	base := l.t.TempDir()
 	c := exec.Command("sh", "-ec", strings.ReplaceAll(writersWorld+"\n"+script+listDatasets, "BASE", base))

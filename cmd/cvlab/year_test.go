@@ -213,8 +213,8 @@ func TestALabsYear(t *testing.T) {
 	y.verify(m8, "after the restored machine has left")
 }
 
-// leaveRoomForLogs fills a disk until it has no room for a model, but is above its floor. The restart
-// discards the node's last measurement.
+// leaveRoomForLogs fills a disk until it has no room for a model, but is above its floor. The
+// restart discards the node's last measurement.
 func (m *machine) leaveRoomForLogs() {
 	m.kill()
 	d, err := diskbudget.Measure(m.Dir)

@@ -51,8 +51,8 @@ func (a *Account) FindPassage(dir string) (*Passage, error) {
 	if ok, err := found(dir); ok || err != nil {
 		return nil, err
 	}
-	// Resolve the path as the kernel does, because a symlink may lead into a closed directory or out
-	// of one.
+	// Resolve the path as the kernel does, because a symlink may lead into a closed directory or
+	// out of one.
 	p := &Passage{Dir: "/"}
 	links := 0
 	for rest := strings.Split(dir, "/"); len(rest) > 0; {
@@ -125,8 +125,8 @@ func (a *Account) enterPassage() error {
 	return a.MountPassage()
 }
 
-// MountPassage mounts the account's passage, if it has one, in the calling thread's mount namespace.
-// That namespace must not export its mounts.
+// MountPassage mounts the account's passage, if it has one, in the calling thread's mount
+// namespace. That namespace must not export its mounts.
 func (a *Account) MountPassage() error {
 	if a == nil || a.Passage == nil {
 		return nil

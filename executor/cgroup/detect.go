@@ -100,7 +100,8 @@ func (h host) detect() Support {
 // the process, or empty strings.
 func (h host) manager() (socket, top string) {
 	own := h.own[Unified]
-	// Any other group belongs to a manager such as Slurm, whose limits the attempts must not escape.
+	// Any other group belongs to a manager such as Slurm, whose limits the attempts must not
+	// escape.
 	if ext := filepath.Ext(own); !h.hasSystemd() || (ext != ".service" && ext != ".scope") {
 		return "", ""
 	}

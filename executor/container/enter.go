@@ -38,8 +38,8 @@ func (l *launcher) enter(args, variables []string) ([]string, error) {
 		}
 		return slices.Concat(argv, []string{l.Name}, command), nil
 	}
-	// Apptainer cannot join a container, so this starts a second one with the same image and mounts.
-	// It inherits all variables. Only the job may create the scratch directory.
+	// Apptainer cannot join a container, so this starts a second one with the same image and
+	// mounts. It inherits all variables. Only the job may create the scratch directory.
 	if !fsutil.IsDir(l.setUpApptainer()) {
 		return nil, errors.New("it has not started yet")
 	}

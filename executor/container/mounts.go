@@ -38,7 +38,8 @@ func (m Mount) String() string {
 	return m.Source + ":" + m.Target
 }
 
-// volume returns the mount in the syntax of Podman and Docker, which propagate no mounts by default.
+// volume returns the mount in the syntax of Podman and Docker, which propagate no mounts by
+// default.
 func (m Mount) volume() string {
 	switch {
 	case !m.follows:

@@ -21,8 +21,8 @@ const (
 	Argument = "--docker"
 	// DirVariable holds the wrapper's directory in the environment of a job that has one.
 	DirVariable = "CVLAB_DOCKER_DIR"
-	// WrappedVariable is set in the environment of a client that the wrapper has started. It holds the
-	// script's arguments, one on each line.
+	// WrappedVariable is set in the environment of a client that the wrapper has started. It holds
+	// the script's arguments, one on each line.
 	WrappedVariable = "CVLAB_DOCKER_WRAPPED"
 	// helperEntry is in the environment of the clients that cvlab starts for its own purposes.
 	helperEntry = "CVLAB_DOCKER_HELPER=1"
@@ -52,8 +52,8 @@ func IsHelper(args, env []string) bool {
 // Socket returns the address at which the supervisor of a mark serves its wrapper.
 func Socket(mark string) string { return "@cvlab-docker-" + mark }
 
-// Request is the wrapper's message on a connection to Socket. It announces a Client, or asks for the
-// host's view of Path. The latter comes with a descriptor of Existing.
+// Request is the wrapper's message on a connection to Socket. It announces a Client, or asks for
+// the host's view of Path. The latter comes with a descriptor of Existing.
 type Request struct {
 	Client *Client `json:"client,omitempty"`
 	// Path has no links. Existing is Path, or its closest ancestor that exists.

@@ -182,12 +182,13 @@ func (w *wrapper) freeName(name string) {
 	}
 }
 
-// await ends with the container that is its last argument. One that was stopped ends it by a signal,
-// which the supervisor does not take for a failure.
+// await ends with the container that is its last argument. One that was stopped ends it by a
+// signal, which the supervisor does not take for a failure.
 const await = `code=$("$@"); case $code in 137 | 143) kill $$ ;; esac; exit "${code:-0}"`
 
-// runDetached runs a client that prints the names of the containers that it leaves running. A process
-// stays behind for each, so that the job continues as it does for other work in the background.
+// runDetached runs a client that prints the names of the containers that it leaves running. A
+// process stays behind for each, so that the job continues as it does for other work in the
+// background.
 func (w *wrapper) runDetached(argv, env []string) int {
 	var names strings.Builder
 	client := exec.Command(argv[0], argv[1:]...)

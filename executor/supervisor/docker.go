@@ -121,7 +121,8 @@ func (c *ownContainers) note(p proc.Stat, out io.Writer) {
 	if c.listener == nil || !isDockerClient(p) {
 		return
 	}
-	// The wrapper has that name too. The arguments are read first, since they change before it ends.
+	// The wrapper has that name too. The arguments are read first, since they change before it
+	// ends.
 	args := p.Dir().Args()
 	env := p.Dir().Environ()
 	isReal := len(args) > 0 && filepath.Base(args[0]) == p.Name

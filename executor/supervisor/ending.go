@@ -182,8 +182,8 @@ func (j *job) blameRequest() {
 	}
 }
 
-// withdrawRequest handles a checkpoint request whose cause is gone. The job may already be saving in
-// order to exit, and must then be requeued. If it still runs after wait, it has only saved.
+// withdrawRequest handles a checkpoint request whose cause is gone. The job may already be saving
+// in order to exit, and must then be requeued. If it still runs after wait, it has only saved.
 func (j *job) withdrawRequest(why message.Message, wait time.Duration) {
 	j.request = request{reason: ReasonStopped, message: why.Encode(), expires: time.Now().Add(wait)}
 }

@@ -53,7 +53,8 @@ type stageReport struct {
 var errNoNamespace = errors.New("cannot create a mount namespace")
 
 // CheckMounts returns an error if a job of user cannot get the mounts on this machine. It tries
-// them, because kernels, containers and security modules deny different steps. argv is as in Launch.
+// them, because kernels, containers and security modules deny different steps. argv is as in
+// Launch.
 func CheckMounts(ctx context.Context, argv []string, user *account.Account, list []Mount) error {
 	for _, m := range list {
 		if err := m.Validate(); err != nil {

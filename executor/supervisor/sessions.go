@@ -86,8 +86,8 @@ func sessionMark(nonce string) string { return session.MarkVariable + "=" + Mark
 // that are not safe for concurrent use.
 type sessions struct {
 	ns namespace // of the job
-	// roots holds the supervisor's children that belong to sessions, until they are reaped. It is nil
-	// until the first session starts.
+	// roots holds the supervisor's children that belong to sessions, until they are reaped. It is
+	// nil until the first session starts.
 	roots   map[int]bool
 	open    atomic.Int32 // connections
 	readers sync.WaitGroup
@@ -112,8 +112,8 @@ func (j *job) opSession() Answer {
 	return Answer{OK: true, file: conn}
 }
 
-// startSession forks a stage that becomes the session process. It does not wait for the stage, which
-// may block on the user's file systems.
+// startSession forks a stage that becomes the session process. It does not wait for the stage,
+// which may block on the user's file systems.
 func (j *job) startSession() (conn *os.File, err error) {
 	var ours, theirs [3]*os.File // the connection, the report and the plan
 	defer func() {
@@ -203,8 +203,8 @@ func (j *job) readReport(report net.Conn) {
 	}
 }
 
-// split separates the job's processes from those of sessions. Parents must precede their children in
-// all, or carry the same mark.
+// split separates the job's processes from those of sessions. Parents must precede their children
+// in all, or carry the same mark.
 func (j *job) split(all []proc.Stat) (own, guests []proc.Stat) {
 	if j.sessions.roots == nil {
 		return all, nil

@@ -83,8 +83,8 @@ func pattern(text string) func() *regexp.Regexp {
 // mattermostHook matches the path of a Mattermost webhook, which may be on any host.
 var mattermostHook = pattern(`^(/[^/]+)*/hooks/[a-z0-9]{26}$`)
 
-// discordHook and teamsHook match the host and path of a webhook. Those of Teams are the triggers of
-// workflows.
+// discordHook and teamsHook match the host and path of a webhook. Those of Teams are the triggers
+// of workflows.
 var (
 	discordHook = pattern(`^((canary|ptb)\.)?discord(app)?\.com/api(/v[0-9]+)?/webhooks/`)
 	teamsHook   = pattern(`^[^/]+\.(logic\.azure\.com|api\.powerplatform\.com)(/.*)?/workflows/[^/]+/triggers/`)

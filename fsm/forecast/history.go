@@ -8,7 +8,8 @@ import (
 const (
 	// unknownRun is the run time assumed when nothing is known.
 	unknownRun = time.Hour
-	// consistent is the greatest ratio between the long and the short runs of a predictable program.
+	// consistent is the greatest ratio between the long and the short runs of a predictable
+	// program.
 	consistent = 8
 )
 

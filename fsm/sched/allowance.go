@@ -164,7 +164,8 @@ func (p *pass) reserve(b *batch, n *need, experiment uint64) {
 // beyondLimit reports whether a run was started beyond its user's limit.
 func (r *run) beyondLimit() bool { return r.borrowed && r.backfill != fsm.BackfillPausable }
 
-// stillOverLimit reports whether a run was started beyond its user's limit, which is still exceeded.
+// stillOverLimit reports whether a run was started beyond its user's limit, which is still
+// exceeded.
 func (d *demand) stillOverLimit(r *run) bool {
 	return r.beyondLimit() && slices.ContainsFunc(d.allowancesOf(r.batch.User, r.batch.Spec.ProjectName()), func(a *allowance) bool {
 		return a.User != "" && !a.Allows(a.used+d.allowances.borrowed[a.User])
@@ -181,7 +182,8 @@ func (s *survey) mayBorrow(q *fsm.Queued) bool {
 	return last == nil || !last.Borrowed || last.Class != fsm.ClassPreempted
 }
 
-// borrows reports whether an experiment that is at its user's limit, and at no other, may exceed it.
+// borrows reports whether an experiment that is at its user's limit, and at no other, may exceed
+// it.
 func (p *pass) borrows(q *fsm.Queued, n *need, b *batch) bool {
 	over := b.exceeded(n, q.ID)
 	return len(over) == 1 && over[0].User != "" && over[0].Allows(n.gpusAtOnce()) && p.mayBorrow(q)

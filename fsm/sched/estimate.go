@@ -110,8 +110,8 @@ type runTime struct {
 	untimed bool
 }
 
-// shortEpoch is the time per epoch below which a forecast from a program's earlier runs is not shown.
-// Those runs were probably tests. If they were not, the pace is measured in a moment.
+// shortEpoch is the time per epoch below which a forecast from a program's earlier runs is not
+// shown. Those runs were probably tests. If they were not, the pace is measured in a moment.
 const shortEpoch = 30 * time.Second
 
 // offlineAfter is how long a machine may be silent before the ends of its runs are unknown.

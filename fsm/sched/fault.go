@@ -174,7 +174,8 @@ func worksSince(v fsm.View, now time.Time, batch uint64, since time.Time) bool {
 	return false
 }
 
-// failureHistory determines which machines and GPUs a submission avoids because of earlier failures.
+// failureHistory determines which machines and GPUs a submission avoids because of earlier
+// failures.
 type failureHistory struct {
 	view       fsm.View
 	clock      *clock
@@ -263,8 +264,8 @@ func (f *Fault) key() string {
 }
 
 // excuses returns the experiments that failed on the machine and have not yet been requeued for
-// that reason. It omits those whose program may yet turn out to be the cause, until the machine gets
-// a probe, whose success would remove their strikes.
+// that reason. It omits those whose program may yet turn out to be the cause, until the machine
+// gets a probe, whose success would remove their strikes.
 func (f *Fault) excuses(fh *failureHistory) []uint64 {
 	var ids []uint64
 	for _, group := range groups(f.Strikes, func(x fsm.Strike) uint64 { return x.Batch }) {

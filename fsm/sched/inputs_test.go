@@ -14,8 +14,8 @@ import (
 	"github.com/deveronica/cvlab/fsm/sched"
 )
 
-// drawRunsWithInputs makes a small cluster with datasets, an environment, and a queue that uses them.
-// If healthy is set, every machine can get every tree.
+// drawRunsWithInputs makes a small cluster with datasets, an environment, and a queue that uses
+// them. If healthy is set, every machine can get every tree.
 func drawRunsWithInputs(t *rapid.T, healthy bool) *world {
 	w := newWorld(t)
 	var nodes []string

@@ -120,8 +120,9 @@ func (fh *failureHistory) hasSubstitute(n *need, user string, spec *fsm.Spec) bo
 	return false
 }
 
-// HasOtherHardware reports whether the experiment of an attempt with a mismatch could start again on
-// hardware that has none. It is false if the planner has already sent it back to the same hardware.
+// HasOtherHardware reports whether the experiment of an attempt with a mismatch could start again
+// on hardware that has none. It is false if the planner has already sent it back to the same
+// hardware.
 func HasOtherHardware(v fsm.View, a *fsm.Attempt) bool {
 	for old := range v.Attempts(a.Experiment) {
 		if old.Discarded() && old.Node == a.Node && slices.Equal(modelsOf(v, old), modelsOf(v, a)) {

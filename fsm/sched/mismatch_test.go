@@ -54,8 +54,8 @@ func withoutKernelsFor(capabilities ...string) behavior {
 	}
 }
 
-// runAll ends the oldest attempt and plans again, until nothing runs. It returns the number of failed
-// attempts.
+// runAll ends the oldest attempt and plans again, until nothing runs. It returns the number of
+// failed attempts.
 func (w *world) runAll(run behavior) (failed int) {
 	w.t.Helper()
 	for range 200 {
@@ -382,8 +382,8 @@ func TestBlamingOneOfSeveralModelsIsLabelledAGuess(t *testing.T) {
 	}
 }
 
-// invalidate reports an experiment's attempt as invalid, and rejects it if other hardware may run it,
-// as a worker does. It reports whether the attempt was rejected.
+// invalidate reports an experiment's attempt as invalid, and rejects it if other hardware may run
+// it, as a worker does. It reports whether the attempt was rejected.
 func (w *world) invalidate(id uint64) bool {
 	w.t.Helper()
 	a := w.current(id)

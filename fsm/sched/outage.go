@@ -15,8 +15,8 @@ func (s *survey) suffersOutage(batch uint64) bool {
 	return slices.ContainsFunc(s.machines, func(m *machine) bool { return m.inputs.Outages[batch] != "" })
 }
 
-// outageOf returns a machine of an attempt that reports an outage for it, and the mount. The machine
-// is nil if there is none.
+// outageOf returns a machine of an attempt that reports an outage for it, and the mount. The
+// machine is nil if there is none.
 func (s *survey) outageOf(a *fsm.Attempt) (*machine, string) {
 	e := s.view.Experiment(a.Experiment)
 	for _, part := range a.Parts() {
@@ -39,7 +39,8 @@ func (p *pass) withdrawBlocked(a *fsm.Attempt) bool {
 	return true
 }
 
-// awaitedServers returns what would start a need that only outages keep waiting, or the zero message.
+// awaitedServers returns what would start a need that only outages keep waiting, or the zero
+// message.
 func (n *need) awaitedServers(matches []match) message.Message {
 	var mounts []string
 	fit := 0

@@ -31,8 +31,8 @@ type slicer struct {
 	recipients map[uint64]*recipient
 	// waiting lists those whose GPUs are not set aside yet, highest priority first.
 	waiting []*recipient
-	// victims is filled in by gather. worst is the worst rank of those whose slice has ended, lowest
-	// their lowest priority, and anyBorrowed is set if one of them has borrowed its GPUs.
+	// victims is filled in by gather. worst is the worst rank of those whose slice has ended,
+	// lowest their lowest priority, and anyBorrowed is set if one of them has borrowed its GPUs.
 	victims     []*victim
 	gathered    bool
 	worst       fsm.Rank
@@ -51,7 +51,8 @@ type recipient struct {
 	*fsm.Queued
 	runs      []*run
 	vacancies []vacancy
-	// level is the highest priority of the recipient and of the experiments that were paused for it.
+	// level is the highest priority of the recipient and of the experiments that were paused for
+	// it.
 	level fsm.Priority
 	// requester is set once the pass has found that it still needs GPUs.
 	requester *requester
@@ -241,8 +242,8 @@ func (sl *slicer) addVictim(r *run) {
 	}
 }
 
-// mostOvertaking returns how many GPUs a user may get from pauses for new runs that cannot give them
-// back.
+// mostOvertaking returns how many GPUs a user may get from pauses for new runs that cannot give
+// them back.
 func (s *survey) mostOvertaking() int64 { return max(2, int64(s.cards)/8) }
 
 // requesterOf returns a pending experiment with the rank by which it pauses others.

@@ -19,8 +19,8 @@ const (
 	// mostCopies and mostCopiesEach bound the prefetches in the cluster and to one machine.
 	mostCopies     = 32
 	mostCopiesEach = 3
-	// prefetchSteps bounds the slots that one plan compares in order to place the whole queue. After
-	// that it places only the first experiment of each need, for as many steps again.
+	// prefetchSteps bounds the slots that one plan compares in order to place the whole queue.
+	// After that it places only the first experiment of each need, for as many steps again.
 	prefetchSteps = 200_000
 )
 

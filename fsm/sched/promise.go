@@ -66,8 +66,8 @@ func (w waiter) yieldsTo(since int64, id uint64) bool {
 	return w.Queued == nil || cmp.Or(cmp.Compare(since, w.QueuedAt.Unix()), cmp.Compare(id, w.ID)) < 0
 }
 
-// mayGetPromise reports whether an experiment that is not first may replace a candidate for the next
-// promise. It seldom reads the experiment, and therefore assumes that it has waited since its
+// mayGetPromise reports whether an experiment that is not first may replace a candidate for the
+// next promise. It seldom reads the experiment, and therefore assumes that it has waited since its
 // submission.
 func (rs *reserver) mayGetPromise(q *fsm.Queued) bool {
 	return rs.oldest.yieldsTo(q.Created, q.ID) || rs.waitedLonger(q, q.Created)
@@ -127,9 +127,9 @@ func (rs *reserver) noteWaiter(q *fsm.Queued, n *need) {
 	}
 }
 
-// makePromise grants the promise to the first experiment in the queue if it would starve. Two others
-// take precedence once they have waited long, because the order alone might never bring them to the
-// front: periodically the oldest, and the oldest large one if no time limits bound its wait.
+// makePromise grants the promise to the first experiment in the queue if it would starve. Two
+// others take precedence once they have waited long, because the order alone might never bring them
+// to the front: periodically the oldest, and the oldest large one if no time limits bound its wait.
 func (rs *reserver) makePromise() {
 	if rs.s.view.Version() < fsm.Version7 || rs.first.Queued == nil || (rs.promised != nil && rs.promised.Priority >= rs.first.Priority) {
 		return
@@ -173,8 +173,8 @@ func (rs *reserver) promiseSlots(experiment uint64, slots []slot, overdue bool) 
 	return by
 }
 
-// improves reports whether a promise without a latest start moves from its slots to others. It moves
-// on a guess only if fewer slots are still held there, so it cannot move indefinitely.
+// improves reports whether a promise without a latest start moves from its slots to others. It
+// moves on a guess only if fewer slots are still held there, so it cannot move indefinitely.
 func (rs *reserver) improves(other, promised []slot) bool {
 	elsewhere := func(s slot) bool { return !slices.Contains(rs.s.promise.Nodes, s.ID) }
 	guessed := func(s slot) bool { return s.guessed }

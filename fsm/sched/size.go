@@ -9,8 +9,9 @@ const (
 	minReportedPercent = 92
 )
 
-// nominalSize reports whether size is a nominal memory size of GPUs, or of machines that share their
-// memory with the GPU, and returns it in bytes. It may be written in GiB or, as marketed, in GB.
+// nominalSize reports whether size is a nominal memory size of GPUs, or of machines that share
+// their memory with the GPU, and returns it in bytes. It may be written in GiB or, as marketed, in
+// GB.
 func nominalSize(size uint64) (uint64, bool) {
 	if size == 0 {
 		return 0, false

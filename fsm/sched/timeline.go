@@ -66,7 +66,8 @@ type Span struct {
 	Basis    forecast.Basis
 	// End is when the experiment finishes, which is after To if it is stopped in between.
 	End Estimate
-	// Paused is set if a paused experiment continues here, and Pauses if the span ends with a pause.
+	// Paused is set if a paused experiment continues here, and Pauses if the span ends with a
+	// pause.
 	Paused, Pauses bool
 }
 

@@ -36,8 +36,8 @@ type victim struct {
 	chosen bool
 }
 
-// pauseModel predicts which runs can be paused, and when. Unlike the slicer, it lasts for all passes
-// of a look-ahead. It is the zero value if time-slicing is off.
+// pauseModel predicts which runs can be paused, and when. Unlike the slicer, it lasts for all
+// passes of a look-ahead. It is the zero value if time-slicing is off.
 type pauseModel struct {
 	view   fsm.View
 	clock  *clock

@@ -60,8 +60,9 @@ func hasStrayCommas(key, text string) bool {
 	return !takesIntegers || strings.ContainsAny(text, ".eE")
 }
 
-// commaProblem describes numbers with commas, and suggests each thing that they may have meant: 1,2,3
-// is a list, 0,001 is a fraction, and 1,2 may be either. list is what the user types for a list.
+// commaProblem describes numbers with commas, and suggests each thing that they may have meant:
+// 1,2,3 is a list, 0,001 is a fraction, and 1,2 may be either. list is what the user types for a
+// list.
 func commaProblem(text, list string) (what, hint message.Message) {
 	var numbers []string
 	if decimalComma().MatchString(text) {
@@ -83,8 +84,8 @@ func commaProblem(text, list string) (what, hint message.Message) {
 	return notNumber, message.New("config.hint_number_comma", "fraction", numbers[0], "whole", numbers[1])
 }
 
-// warnCommasInSettings returns warnings in which those about the commas of a setting show the flag to
-// type, rather than a line of a config that the user has not written.
+// warnCommasInSettings returns warnings in which those about the commas of a setting show the flag
+// to type, rather than a line of a config that the user has not written.
 func warnCommasInSettings(warnings []Problem, sets []string) []Problem {
 	for _, set := range sets {
 		name, text, _ := strings.Cut(set, "=")

@@ -15,8 +15,8 @@ import (
 // maxFiles is the maximum number of files from earlier runs that one experiment may name.
 const maxFiles = 100
 
-// The prefix and suffixes of a run's ID that select the best run of its sweep and a checkpoint, as in
-// sweep:17:best. They are not part of the path: 17/best is a file with that name.
+// The prefix and suffixes of a run's ID that select the best run of its sweep and a checkpoint, as
+// in sweep:17:best. They are not part of the path: 17/best is a file with that name.
 const (
 	BestRun        = "sweep:"
 	bestCheckpoint = ":best"

@@ -23,8 +23,8 @@ import (
 const NoLocalData = "none"
 
 // readDatasets parses a list of [OWNER/]NAME[@VERSION][:SUBDIR][=PATH] into inputs without a tree,
-// which the API resolves. An entry replaces the one of a weaker source, such as the config, that has
-// the same path or that it names without a path.
+// which the API resolves. An entry replaces the one of a weaker source, such as the config, that
+// has the same path or that it names without a path.
 func readDatasets(b *block, v *yamldoc.Value) error {
 	items := listOf(v)
 	if len(items) > fsm.MaxInputs {

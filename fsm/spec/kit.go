@@ -168,8 +168,8 @@ func componentName(text string) string {
 }
 
 // components warns about names that neither the kit nor a library has. A value may be one
-// component, a pipeline of components, or a list of choices. It returns the warnings if every choice
-// has one.
+// component, a pipeline of components, or a list of choices. It returns the warnings if every
+// choice has one.
 func (c kitCheck) components(key string, v *yamldoc.Value, found *kitFindings) []Problem {
 	category, _, _ := strings.Cut(key, ".")
 	has := c.names(category)

@@ -180,7 +180,8 @@ func AsJSON(s *fsm.Spec, handed string) (string, error) {
 // keys they use are unknown.
 var readsConfig = lazyregexp.New(`(?:^|[\s="'{<])(?:\.\.?/|\$\{?PWD\}?/)*config\.(?:yaml|json)|CVLAB_(?:CONFIG|RUN_DIR)`)
 
-// mentionsConfig reports whether a command, its job script or its variables refer to the config file.
+// mentionsConfig reports whether a command, its job script or its variables refer to the config
+// file.
 func mentionsConfig(s *fsm.Spec) bool {
 	texts := slices.Concat([]string{s.Shell}, s.Command, slices.Sorted(maps.Values(s.Env)))
 	return slices.ContainsFunc(texts, readsConfig().MatchString) || SourceReadsConfig(s.Script)

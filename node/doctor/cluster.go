@@ -67,8 +67,8 @@ type Cluster struct {
 // report is one machine's response to a check.
 type report struct {
 	Findings []Finding `json:"findings"`
-	// RunsJobs is set if the machine runs experiments. Shared is the account under which all of them
-	// run, or "" if each runs as its user.
+	// RunsJobs is set if the machine runs experiments. Shared is the account under which all of
+	// them run, or "" if each runs as its user.
 	RunsJobs bool   `json:"runs_jobs"`
 	Shared   string `json:"shared,omitempty"`
 }

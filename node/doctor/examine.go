@@ -24,9 +24,10 @@ import (
 // Finding is the result of one check.
 type Finding = api.Finding
 
-// Examine looks at what a node needs of this machine: a disk, GPUs with a driver, and processes that obey. It leaves nothing behind.
-// supervisor is the program with its first arguments that stands over experiments.
-// excluded is the setting exclude_gpus. Without a dataDir, only the GPUs are checked.
+// Examine looks at what a node needs of this machine: a disk, GPUs with a driver, and processes
+// that obey. It leaves nothing behind. supervisor is the program with its first arguments that
+// stands over experiments. excluded is the setting exclude_gpus. Without a dataDir, only the GPUs
+// are checked.
 func Examine(ctx context.Context, dataDir string, supervisor, excluded []string) []Finding {
 	if dataDir == "" {
 		return []Finding{examineGPUs(ctx, excluded)}
@@ -48,7 +49,8 @@ func Examine(ctx context.Context, dataDir string, supervisor, excluded []string)
 	return found
 }
 
-// littleRoom is below what a node works with for long: its reserve, its log, and output of a few runs.
+// littleRoom is below what a node works with for long: its reserve, its log, and output of a few
+// runs.
 const littleRoom = 5 << 30
 
 func examineRoom(dataDir string) Finding {
@@ -137,7 +139,8 @@ func examineGPUs(ctx context.Context, excluded []string) Finding {
 	return judgeGPUs(r, gpu.CountOnBus("/sys/bus/pci/devices"), time.Since(began))
 }
 
-// slowGPUs is from when on the cards were most likely started for the answer. A driver that keeps them on answers within a part of it.
+// slowGPUs is from when on the cards were most likely started for the answer. A driver that keeps
+// them on answers within a part of it.
 const slowGPUs = time.Second
 
 // judgeGPUs compares what the driver tells, and how long that took, with the cards that are there.

@@ -99,7 +99,8 @@ func TestFilesOfUnfinishedRunsAreChosenWhenTheyEnd(t *testing.T) {
 		}
 	}
 
-	// A retry of the source requeues the run that needs its success, and changes no recorded choice.
+	// A retry of the source requeues the run that needs its success, and changes no recorded
+	// choice.
 	m.WaitStatus(afterSuccess, fsm.Cancelled)
 	m.WaitStatus(afterAny, fsm.Failed)
 	act(t, m, "retry", flaky)

@@ -17,7 +17,8 @@ func (m *Node) AwaitPass(loop passes.Loop) {
 	}
 }
 
-// Hold lets a background loop make only the passes that AwaitPass asks for, until release is called.
+// Hold lets a background loop make only the passes that AwaitPass asks for, until release is
+// called.
 func (m *Node) Hold(loop passes.Loop) (release func()) {
 	m.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), Patience)

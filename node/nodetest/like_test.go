@@ -44,7 +44,8 @@ func wantLines(t *testing.T, output string, lines ...string) {
 	}
 }
 
-// crashing saves a checkpoint with its absolute path, a secret and metrics, and fails the first time.
+// crashing saves a checkpoint with its absolute path, a secret and metrics, and fails the first
+// time.
 const crashing = `[ ! -e out/best.pt ] || { echo "resumed with lr $1"; exit 0; }
 mkdir out; echo weights > out/best.pt; touch -d 2020-02-03 out/best.pt; echo "$PWD/out/best.pt" > out/path
 echo "key $2" > out/args; printf 'step,loss\n1,0.5\n' > metrics.csv; echo changed > notes.txt; exit 3

@@ -48,7 +48,8 @@ for batch in torch.utils.data.DataLoader(Images()): print("step", flush=True)
 	}
 }
 
-// abortedByTheWatchdog hangs in its first attempt until the test lets it end as NCCL's watchdog does.
+// abortedByTheWatchdog hangs in its first attempt until the test lets it end as NCCL's watchdog
+// does.
 const abortedByTheWatchdog = `import os, sys, time
 def collective():
     print("step", flush=True)

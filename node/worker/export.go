@@ -42,7 +42,8 @@ func ModeOfRuns(runs string) fs.FileMode { return layout.ModeOfRuns(runs) }
 // Login returns the daemon's environment, completed by the login environment of its account.
 func Login(ctx context.Context, log *slog.Logger) map[string]string { return accounts.Login(ctx, log) }
 
-// NewAccountFinder returns a function that finds the account under which a user's attempts run here.
+// NewAccountFinder returns a function that finds the account under which a user's attempts run
+// here.
 func NewAccountFinder(runsDir string, log *slog.Logger) accounts.Finder {
 	return accounts.NewFinder(runsDir, log)
 }

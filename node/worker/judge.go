@@ -108,8 +108,8 @@ func (w *Worker) orStall(ctx context.Context, token fsm.Token, tail []byte, o ou
 	return o
 }
 
-// problemInOutput describes the first command of a script that was missing, according to the output.
-// It returns zero if there is none.
+// problemInOutput describes the first command of a script that was missing, according to the
+// output. It returns zero if there is none.
 func (rp *reporter) problemInOutput(token fsm.Token) message.Message {
 	f, err := supervisor.OpenRegular(rp.logPath(token.String()), os.O_RDONLY)
 	if err != nil {

@@ -20,8 +20,8 @@ type orphan struct {
 	frozen  string // why it was frozen for good; "" if it was not
 }
 
-// Orphan is an attempt that runs here and that the state neither knows nor takes back. It is frozen until a person ends it:
-// its experiment may run elsewhere.
+// Orphan is an attempt that runs here and that the state neither knows nor takes back. It is frozen
+// until a person ends it: its experiment may run elsewhere.
 type Orphan struct {
 	Token      fsm.Token
 	Experiment uint64
@@ -67,11 +67,12 @@ type orphanHandler struct {
 	logger  *slog.Logger
 }
 
-// certain is how many answers in a row must not know a token of the present recovery epoch before that is believed.
+// certain is how many answers in a row must not know a token of the present recovery epoch before
+// that is believed.
 const certain = 2
 
-// unknown deals with an attempt of which an answer said that the state does not know it. It may have gone back in
-// time: then they take it up again, or else nothing of it executes any more.
+// unknown deals with an attempt of which an answer said that the state does not know it. It may
+// have gone back in time: then they take it up again, or else nothing of it executes any more.
 func (h *orphanHandler) unknown(ctx context.Context, token fsm.Token) {
 	_, _, epoch := h.replica.View().Cluster()
 	h.tasks.mu.Lock()
@@ -145,8 +146,8 @@ func (h *orphanHandler) adopting(token fsm.Token, t *task) *fsm.Adopt {
 	}
 }
 
-// readopt has the state take an ended attempt up again that they had forgotten, so that its end counts, and says whether
-// they did.
+// readopt has the state take an ended attempt up again that they had forgotten, so that its end
+// counts, and says whether they did.
 func (h *orphanHandler) readopt(ctx context.Context, token fsm.Token) bool {
 	t := h.tasks.get(token)
 	if t == nil || !t.about.known {

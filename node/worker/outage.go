@@ -12,7 +12,8 @@ import (
 const (
 	// lookBlocked is how often a start that waits for a file server is looked at.
 	lookBlocked = time.Second
-	// stuckAfter is the time without progress after which a start may be waiting for any file server.
+	// stuckAfter is the time without progress after which a start may be waiting for any file
+	// server.
 	stuckAfter = 20 * time.Second
 )
 

@@ -17,11 +17,11 @@ import (
 const (
 	// pausePoll is the interval between checks for the checkpoint of a pause.
 	pausePoll = 100 * time.Millisecond
-	// pauseGrace is the time between SIGTERM and SIGKILL, in which loggers flush. It is shorter than
-	// the time after which a quiet snapshot accepts a file that has shrunk.
+	// pauseGrace is the time between SIGTERM and SIGKILL, in which loggers flush. It is shorter
+	// than the time after which a quiet snapshot accepts a file that has shrunk.
 	pauseGrace = 3 * time.Second
-	// confirmTimeout is how long a confirmation is retried. Then the run has moved on, and the pause
-	// waits for another checkpoint.
+	// confirmTimeout is how long a confirmation is retried. Then the run has moved on, and the
+	// pause waits for another checkpoint.
 	confirmTimeout = 5 * time.Second
 	// agreeWait is how long a new checkpoint in the directory waits for its publication, if the run
 	// publishes, and a publication for the directory to become quiet.

@@ -26,8 +26,8 @@ const (
 	maxBins   = 6
 	// smallShare is the share of variance below which a setting matters little.
 	smallShare = 0.05
-	// leastShown is the largest share that is displayed as 0%. A setting does not matter for certain
-	// while its interval includes that.
+	// leastShown is the largest share that is displayed as 0%. A setting does not matter for
+	// certain while its interval includes that.
 	leastShown = 0.0055
 )
 

@@ -202,8 +202,8 @@ func (l line) tidied(values []float64, best float64) (out []float64) {
 	return kept
 }
 
-// near reports whether a <= b are too close to be worth a run each: within a tenth of their size or,
-// as for a momentum, of their distance from 1. Integers must also be close for the tried range.
+// near reports whether a <= b are too close to be worth a run each: within a tenth of their size
+// or, as for a momentum, of their distance from 1. Integers must also be close for the tried range.
 func (l line) near(a, b float64) bool {
 	size := max(math.Abs(a), math.Abs(b))
 	if l.integer {

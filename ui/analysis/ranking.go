@@ -11,8 +11,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// Reported returns, for each metric, the number of experiments that reported a value for it. It is 0
-// for a metric that was always NaN.
+// Reported returns, for each metric, the number of experiments that reported a value for it. It is
+// 0 for a metric that was always NaN.
 func Reported(experiments []*fsm.Experiment) map[string]int {
 	counts := map[string]int{}
 	for _, e := range Trainings(experiments) {

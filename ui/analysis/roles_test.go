@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// roleIn returns the role of a key in trials such as "a=1 b=2; a=2". One that has the word "pending"
-// has no result.
+// roleIn returns the role of a key in trials such as "a=1 b=2; a=2". One that has the word
+// "pending" has no result.
 func roleIn(key, list string) string {
 	var trials []Trial
 	for text := range strings.SplitSeq(list, ";") {

@@ -24,7 +24,8 @@ type Dataset struct {
 	// Node is the name of the machine on which Path was registered.
 	Node string `json:"node"`
 	Path string `json:"path"`
-	// Hub is "huggingface" or "torch" if the directory is that library's cache of pretrained weights.
+	// Hub is "huggingface" or "torch" if the directory is that library's cache of pretrained
+	// weights.
 	Hub string `json:"hub"`
 	// MayChange is true if the caller may pin or remove the dataset. Only its owner may update or
 	// share it.

@@ -30,12 +30,13 @@ type ExecRequest struct {
 type ExecResult struct {
 	// ExitCode is 128+n for signal n, and -1 if TimedOut or Interrupted is set.
 	ExitCode int `json:"exit_code"`
-	// Stdout and Stderr hold the first MaxExecOutput bytes of each stream. Invalid UTF-8 is replaced.
+	// Stdout and Stderr hold the first MaxExecOutput bytes of each stream. Invalid UTF-8 is
+	// replaced.
 	Stdout    string `json:"stdout"`
 	Stderr    string `json:"stderr"`
 	Truncated bool   `json:"truncated"`
 	TimedOut  bool   `json:"timed_out"`
-	// Interrupted is set if the run, the caller's token or the connection to the run's machine ended
-	// before the command did.
+	// Interrupted is set if the run, the caller's token or the connection to the run's machine
+	// ended before the command did.
 	Interrupted bool `json:"interrupted"`
 }

@@ -84,8 +84,8 @@ func (p ExportedPart) Path(file string) string {
 }
 
 // Manifest describes the files of a part, by their escaped paths in its directory. It has what the
-// file system of an export may be unable to store. The entry ExportCode stands for all code, and "."
-// for whatever has no entry.
+// file system of an export may be unable to store. The entry ExportCode stands for all code, and
+// "." for whatever has no entry.
 type Manifest map[string]ExportedFile
 
 // ExportedFile is an entry of a Manifest.

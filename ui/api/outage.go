@@ -17,8 +17,8 @@ type Outage struct {
 	RestartedAt *time.Time `json:"restarted_at"`
 }
 
-// Text formats the outage in the time zone of now, as "gpu2 went offline at 02:44; restarted on gpu3
-// at 02:50". It returns "" for nil.
+// Text formats the outage in the time zone of now, as "gpu2 went offline at 02:44; restarted on
+// gpu3 at 02:50". It returns "" for nil.
 func (o *Outage) Text(now time.Time) string {
 	if o == nil {
 		return ""

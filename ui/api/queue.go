@@ -23,8 +23,8 @@ type ActionBody struct {
 	RetryOptions
 }
 
-// RerunRequest resubmits an experiment with different options, config values (Set) or Command. Config
-// comes from the original experiment.
+// RerunRequest resubmits an experiment with different options, config values (Set) or Command.
+// Config comes from the original experiment.
 type RerunRequest spec.Request
 
 // LikeRequest submits an interactive experiment with the code, environment, datasets and files of
@@ -94,8 +94,8 @@ type Patch struct {
 	// concurrently.
 	AddTags    *[]string `json:"add_tags,omitempty"`
 	RemoveTags *[]string `json:"remove_tags,omitempty"`
-	// TimeLimit replaces the time limit, also of a running attempt. It is seconds or a string such as
-	// 12h, and 0 removes the limit.
+	// TimeLimit replaces the time limit, also of a running attempt. It is seconds or a string such
+	// as 12h, and 0 removes the limit.
 	TimeLimit *Duration `json:"time_limit,omitempty"`
 	// Resumable replaces the resumable option of an unfinished experiment: yes, no or auto.
 	Resumable *Choice `json:"resumable,omitempty"`
@@ -244,7 +244,8 @@ type Estimate struct {
 	Earliest *time.Time `json:"earliest"`
 	Latest   *time.Time `json:"latest"`
 	// Overrun reports that a run has outlasted its forecast: the run itself for an end, or one that
-	// must end first for a start. There is then no time: At is the current time, and Basis names the run.
+	// must end first for a start. There is then no time: At is the current time, and Basis names
+	// the run.
 	Overrun bool  `json:"overrun"`
 	Codes   Codes `json:"codes,omitzero"`
 }

@@ -134,8 +134,8 @@ type Analysis struct {
 	Seeds []string `json:"seeds"`
 	// Groups lists the 20 best combinations of settings, best first.
 	Groups []SeedGroup `json:"groups"`
-	// Tied reports whether the first two groups have the same mean, or a difference within the noise
-	// of their seeds (Welch's test, 95%).
+	// Tied reports whether the first two groups have the same mean, or a difference within the
+	// noise of their seeds (Welch's test, 95%).
 	Tied bool `json:"tied"`
 	// Effects lists the settings that differ: those that matter first, and then by share.
 	Effects []Effect `json:"effects"`
@@ -160,8 +160,8 @@ type Outcomes struct {
 	// no value. The analysis ignores both.
 	Open    int `json:"open"`
 	LeftOut int `json:"left_out"`
-	// Interrupted counts those of LeftOut that reached a value before they failed or were cancelled.
-	// One of them can be the best run.
+	// Interrupted counts those of LeftOut that reached a value before they failed or were
+	// cancelled. One of them can be the best run.
 	Interrupted int `json:"interrupted"`
 }
 

@@ -51,7 +51,8 @@ type RunFile struct {
 	View string `json:"view"`
 	// Input is set for shipped code and other files that cvlab supplied, while they are unchanged.
 	Input bool `json:"input,omitempty"`
-	// Auxiliary is set for inputs and Python's bytecode caches. Listings have them after the results.
+	// Auxiliary is set for inputs and Python's bytecode caches. Listings have them after the
+	// results.
 	Auxiliary bool   `json:"auxiliary,omitempty"`
 	Node      string `json:"node"` // the node on which the run wrote it
 	NodeID    string `json:"node_id"`
@@ -66,8 +67,8 @@ type RunFiles struct {
 	// Next is the cursor of the next page, and is empty on the last page. A short or even empty
 	// page may be followed by others.
 	Next string `json:"next"`
-	// DirLinks maps the symbolic links on this page that point to a directory of the run to the path
-	// of that directory. Its files are listed once, and can be fetched through either path.
+	// DirLinks maps the symbolic links on this page that point to a directory of the run to the
+	// path of that directory. Its files are listed once, and can be fetched through either path.
 	DirLinks map[string]string `json:"dir_links,omitempty"`
 	// Symlinks maps all symbolic links on this page to their targets, as the job wrote them.
 	Symlinks map[string]string `json:"symlinks,omitempty"`
@@ -76,7 +77,8 @@ type RunFiles struct {
 	Environments []string `json:"environments,omitempty"`
 	// Ranks is the number of machines of a multi-machine attempt, each of which has its own files.
 	Ranks int `json:"ranks,omitempty"`
-	// Passed counts the pipes, devices and links that leave the run on this page. They are not followed.
+	// Passed counts the pipes, devices and links that leave the run on this page. They are not
+	// followed.
 	Passed int `json:"passed"`
 	// Source is the machine that provides these files: the run's own, or one with a copy.
 	Source string `json:"source"`

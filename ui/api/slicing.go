@@ -68,8 +68,8 @@ type Resumable struct {
 	Value bool `json:"value"`
 	// Option is the owner's choice.
 	Option Choice `json:"option"`
-	// Record is what cvlab has observed of the owner's program: resumed or started_over. It is empty
-	// if there is no record.
+	// Record is what cvlab has observed of the owner's program: resumed or started_over. It is
+	// empty if there is no record.
 	Record string `json:"record"`
 	// Reason explains Value in one sentence.
 	Reason string `json:"reason"`

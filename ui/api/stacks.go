@@ -72,11 +72,11 @@ type StackGroup struct {
 type StackProcess struct {
 	Node string `json:"node"` // name
 	PID  int    `json:"pid"`
-	// Rank is the process's RANK or LOCAL_RANK variable, or else the rank of its machine in a run on
-	// several machines. It is null if the process has neither.
+	// Rank is the process's RANK or LOCAL_RANK variable, or else the rank of its machine in a run
+	// on several machines. It is null if the process has neither.
 	Rank *int `json:"rank"`
-	// Worker numbers the worker processes of one parent, such as a DataLoader's, from 0 in the order
-	// of their start. It is null for other processes.
+	// Worker numbers the worker processes of one parent, such as a DataLoader's, from 0 in the
+	// order of their start. It is null for other processes.
 	Worker  *int   `json:"worker"`
 	Command string `json:"command"`
 	// State is the kernel's state of the main thread: one of the Process constants.

@@ -38,8 +38,8 @@ type DiskUse struct {
 	// State is ok, low or full. Unless it is ok, the machine accepts no runs.
 	State string `json:"state"`
 	Total int64  `json:"total"`
-	// RunFiles were written by the machine's own runs. Copies are those of other machines' runs, the
-	// snapshots of running ones, and shipped code.
+	// RunFiles were written by the machine's own runs. Copies are those of other machines' runs,
+	// the snapshots of running ones, and shipped code.
 	RunFiles int64 `json:"run_files"`
 	Copies   int64 `json:"copies"`
 	// Datasets and Environments are cvlab's copies. Originals count as Other.
@@ -70,7 +70,8 @@ type AtRisk struct {
 	NoRoom bool `json:"no_room"`
 	// Running experiments would only lose what they wrote since their last copy.
 	Running []uint64 `json:"running"`
-	// Unchecked is the number of experiments whose copies have yet to be counted, as after a restart.
+	// Unchecked is the number of experiments whose copies have yet to be counted, as after a
+	// restart.
 	Unchecked int   `json:"unchecked"`
 	Codes     Codes `json:"codes,omitzero"`
 }
@@ -117,8 +118,8 @@ type Handover struct {
 	// Open is the number of attempts that still run there.
 	Open int    `json:"open"`
 	Left AtRisk `json:"left"`
-	// SingleCopy is what only one of the other machines has. Once Left is empty, that is copied too.
-	// What remains when the handover is done has found no room, so the disk should be kept.
+	// SingleCopy is what only one of the other machines has. Once Left is empty, that is copied
+	// too. What remains when the handover is done has found no room, so the disk should be kept.
 	SingleCopy *AtRisk `json:"single_copy,omitempty"`
 }
 

@@ -19,8 +19,8 @@ const (
 	FormatLaTeX    = "latex"
 )
 
-// TableQuery requests a MeanTable. It selects the experiments that match all of Project, Sweeps, IDs
-// and Text, of which at least one is required.
+// TableQuery requests a MeanTable. It selects the experiments that match all of Project, Sweeps,
+// IDs and Text, of which at least one is required.
 type TableQuery struct {
 	Project string
 	// Sweeps lists sweeps by the ID of any of their experiments.

@@ -24,8 +24,8 @@ type UsageSum struct {
 	DiskBytes uint64 `json:"disk_bytes"`
 }
 
-// UsageRow is one month's or day's usage by a user, a project, or a user in a project. A field that was
-// aggregated over is empty.
+// UsageRow is one month's or day's usage by a user, a project, or a user in a project. A field that
+// was aggregated over is empty.
 type UsageRow struct {
 	Month string `json:"month"` // in UTC, such as 2026-12
 	// Day is set only if daily rows were requested, such as 2026-12-24.

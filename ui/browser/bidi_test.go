@@ -66,7 +66,8 @@ user_pref("network.trr.mode", 5);
 user_pref("services.settings.server", "data:,#remote-settings-dummy/v1");
 `
 
-// startFirefox starts a headless Firefox with a new profile, and returns the URL of its BiDi server.
+// startFirefox starts a headless Firefox with a new profile, and returns the URL of its BiDi
+// server.
 func startFirefox(ctx context.Context, t testing.TB) (string, error) {
 	path := needs.Program(t, "firefox-esr", "firefox-esr")
 	proxy := httptest.NewServer(http.NotFoundHandler())

@@ -12,7 +12,8 @@ import (
 // timeOfDay matches a time without seconds.
 const timeOfDay = `(tomorrow )?\d\d:\d\d(?!:)`
 
-// progressing makes a running experiment report its progress, at a pace that leaves it this much time.
+// progressing makes a running experiment report its progress, at a pace that leaves it this much
+// time.
 func (l *lab) progressing(id uint64, left time.Duration) {
 	l.change(func() { l.progress[id] = api.Progress{Epoch: 5, Epochs: 10, Fraction: 0.5, Left: new(left.Seconds())} })
 }

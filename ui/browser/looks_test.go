@@ -44,8 +44,8 @@ func (x *tab) dress(k look) {
 	x.settle()
 }
 
-// accessible looks at the page, or the dialog that is open, in every look: axe finds nothing, nothing is wider than the window or cut off, and in Korean no
-// text is English.
+// accessible looks at the page, or the dialog that is open, in every look: axe finds nothing,
+// nothing is wider than the window or cut off, and in Korean no text is English.
 func (x *tab) accessible() {
 	x.t.Helper()
 	if !eval[bool](x, `"axe" in window`) {
@@ -73,8 +73,8 @@ func (x *tab) accessible() {
 	x.dress(looks()[0])
 }
 
-// examine runs axe on the open dialog, or else on the page. It checks only colors in the dark theme,
-// and skips the slow contrast check in Korean, which has the same colors as English.
+// examine runs axe on the open dialog, or else on the page. It checks only colors in the dark
+// theme, and skips the slow contrast check in Korean, which has the same colors as English.
 func (x *tab) examine(k look) {
 	x.t.Helper()
 	only := ""
@@ -97,8 +97,8 @@ const cutOff = `[...document.querySelectorAll("body :not(.unseen, svg *, select,
 	return ["hidden", "clip"].includes(s.overflowX) && s.textOverflow !== "ellipsis" && s.clipPath === "none"; // what is clipped away is only heard
 }).map((e) => e.innerText.slice(0, 80))`
 
-// englishLeft finds texts with small English words. Flags, names of runs, code and what is marked as
-// English may have them.
+// englishLeft finds texts with small English words. Flags, names of runs, code and what is marked
+// as English may have them.
 const englishLeft = `(() => {
 	const out = [], walk = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT);
 	while (walk.nextNode()) {
@@ -126,7 +126,8 @@ func (x *tab) picture(name string) {
 	}
 }
 
-// pictures keeps what is seen at the widths of a desktop, a small laptop and a phone, in both themes and both languages.
+// pictures keeps what is seen at the widths of a desktop, a small laptop and a phone, in both
+// themes and both languages.
 func (x *tab) pictures(name string) {
 	x.t.Helper()
 	if os.Getenv("CVLAB_PICTURES") == "" {

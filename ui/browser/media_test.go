@@ -121,7 +121,8 @@ func TestComparingTheSamplesOfTwoRuns(t *testing.T) {
 			}
 			both(x, 3, 3, 1)
 
-			// The enlarged view has the originals of both experiments, and the arrows switch the sample.
+			// The enlarged view has the originals of both experiments, and the arrows switch the
+			// sample.
 			if mouse {
 				x.click(".side-by-side button.well")
 				x.click("dialog .pager button", "→")

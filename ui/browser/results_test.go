@@ -20,8 +20,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// fourEndings returns a lab with four runs. By the test accuracy at the best step, run 1 is ahead of
-// run 2; by its own best or last value, it is behind. Run 3 diverges, and run 4 fails.
+// fourEndings returns a lab with four runs. By the test accuracy at the best step, run 1 is ahead
+// of run 2; by its own best or last value, it is behind. Run 3 diverges, and run 4 fails.
 func fourEndings(t *testing.T) *lab {
 	l := newLab(t)
 	ids := l.submit("minji", "project: paper\nwidth: [1, 2, 3, 4]\ncvlab: {command: train}\n", spec.Request{})

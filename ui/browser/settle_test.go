@@ -84,7 +84,8 @@ const guardScript = `((aim) => {
 })(window.aim)`
 
 // click clicks with the mouse on the first visible element of a selector; with a text, on the first
-// that has it. It waits until the page has settled, and the element stands still and is not covered.
+// that has it. It waits until the page has settled, and the element stands still and is not
+// covered.
 func (x *tab) click(selector string, text ...string) {
 	x.t.Helper()
 	const tries = 5

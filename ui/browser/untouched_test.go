@@ -16,9 +16,10 @@ import (
 // submitUntouched submits the form that selector matches as it is, waits for its requests, and
 // fails the test if one is rejected or if the replicated state has changed.
 //
-// source is the form's file in ui/src. It must be a string literal, because TestEveryFormIsSubmitted
-// searches for it; append "#NAME" to tell several forms of one file apart. Fill in the required
-// fields first, and give the other fields stored values that are not their defaults.
+// source is the form's file in ui/src. It must be a string literal, because
+// TestEveryFormIsSubmitted searches for it; append "#NAME" to tell several forms of one file apart.
+// Fill in the required fields first, and give the other fields stored values that are not their
+// defaults.
 //
 // allowed lists the changes that are the form's purpose, in the terms of a snapshot: "reservations"
 // allows new records in that table, and "experiments.priority" allows that field to change.

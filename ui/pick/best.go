@@ -236,7 +236,8 @@ func peakOf(row *curves.ResultRow, series []api.MetricSeries, attempts int) *pea
 		p.firstEpoch = first
 		p.lastEpoch = last
 	case math.IsNaN(p.epoch) && first <= 1 && isConsecutive:
-		// Consecutive steps of a validation metric are epochs, as in add_scalar(name, value, epoch).
+		// Consecutive steps of a validation metric are epochs, as in add_scalar(name, value,
+		// epoch).
 		p.epoch = p.step
 		p.firstEpoch = first
 		p.lastEpoch = last

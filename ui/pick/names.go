@@ -85,7 +85,8 @@ type peak struct {
 	explicit bool
 	// times says when the program had the weights with this value, for each step that has it.
 	times []metrics.Peak
-	// atNeighbor is true for each model file that was last written at an adjacent, worse evaluation.
+	// atNeighbor is true for each model file that was last written at an adjacent, worse
+	// evaluation.
 	atNeighbor map[string]bool
 	// numbered is the result of numberedAt, if the hooks have not observed the times.
 	numbered []checkpoint
@@ -110,9 +111,9 @@ type reason struct {
 	text  message.Message
 }
 
-// pick returns the best checkpoint and the reason for choosing it, or "" if it cannot be identified.
-// p is nil for a run without a result. trainer lists the best checkpoints that Hugging Face Trainers
-// have recorded.
+// pick returns the best checkpoint and the reason for choosing it, or "" if it cannot be
+// identified. p is nil for a run without a result. trainer lists the best checkpoints that Hugging
+// Face Trainers have recorded.
 func (n checkpointNames) pick(all []checkpoint, trainer []string, p *peak) (string, reason) {
 	marked := filter(all, func(c checkpoint) bool { return slices.Contains(trainer, c.path) })
 	why := reason{trainersChoice, message.New("pick.trainer")}
@@ -215,8 +216,9 @@ func (n checkpointNames) savedAt(all []checkpoint, p *peak) (at []checkpoint, wh
 	return at, why
 }
 
-// savedInEpoch is savedAt for names with an epoch. Scripts often count from 0 in names and from 1 in
-// logs, or the reverse, so an equal number alone may select a neighbor or even the last checkpoint.
+// savedInEpoch is savedAt for names with an epoch. Scripts often count from 0 in names and from 1
+// in logs, or the reverse, so an equal number alone may select a neighbor or even the last
+// checkpoint.
 func (n checkpointNames) savedInEpoch(all []checkpoint, p *peak) (at []checkpoint, certain bool) {
 	numbered := func(epoch float64) []checkpoint {
 		return filter(all, func(c checkpoint) bool { return c.epoch == epoch })

@@ -19,8 +19,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// Saved is a file or link of a run that may be a checkpoint. A path shares its fate in all attempts,
-// or an older version would take the place of a deleted one.
+// Saved is a file or link of a run that may be a checkpoint. A path shares its fate in all
+// attempts, or an older version would take the place of a deleted one.
 type Saved struct {
 	Path string
 	// Versions has the file as each attempt lists it.
@@ -249,8 +249,8 @@ func (s sorter) isNamedBest(name string) bool {
 	return s.names.best.MatchString(parts[len(parts)-1]) || slices.ContainsFunc(parts, isBestDir)
 }
 
-// isSameSave reports whether two names have the same step or epoch, as a model and its optimizer do,
-// or are in the directory of one save.
+// isSameSave reports whether two names have the same step or epoch, as a model and its optimizer
+// do, or are in the directory of one save.
 func (s sorter) isSameSave(name, best string) bool {
 	if saves.WholeSave(name) == saves.WholeSave(best) || (subpath.Within(best, path.Dir(name)) && saves.IsModelDir(path.Dir(name))) {
 		return true

@@ -58,8 +58,8 @@ func Training(e *fsm.Experiment, source fsm.EarlierFile) (_ *fsm.Experiment, why
 type ownFiles struct {
 	training int // 0 if all files are its own
 	scope    runs.Scope
-	// attempts holds the newest attempt with the training's version of each file that it has written,
-	// or 0 if none has it any more.
+	// attempts holds the newest attempt with the training's version of each file that it has
+	// written, or 0 if none has it any more.
 	attempts map[string]int
 	// later is set if another training has saved a model since this one started.
 	later bool
@@ -109,7 +109,8 @@ func (o *ownFiles) note(f runs.File, attempt int) bool {
 	return true
 }
 
-// ownVersion returns the attempt that has the training's version of a checkpoint, or 0 for the last.
+// ownVersion returns the attempt that has the training's version of a checkpoint, or 0 for the
+// last.
 func (c *Picker) ownVersion(e *fsm.Experiment, name string) (attempt int, _ error) {
 	for file, n := range c.own.attempts {
 		switch {

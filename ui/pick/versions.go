@@ -229,8 +229,8 @@ func (n checkpointNames) preferred(list []version, trainer []string, p *peak, la
 }
 
 // namedAtPeak picks by name among the files that the attempt with the best value has written since
-// then, because a later attempt may have replaced them with worse ones. It is for peaks whose window
-// the hooks have not seen.
+// then, because a later attempt may have replaced them with worse ones. It is for peaks whose
+// window the hooks have not seen.
 func (c *Picker) namedAtPeak(ctx context.Context, e *fsm.Experiment, p *peak) (name string, attempt int, why []message.Message, err error) {
 	if p == nil || len(p.times) == 0 || p.times[0].Window.Observed || e.Attempts < 2 {
 		return "", 0, nil, nil

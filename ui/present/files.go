@@ -40,8 +40,8 @@ func FilesDeleted(e *fsm.Experiment) message.Message {
 	}
 }
 
-// CheckpointDeleted returns the error for a checkpoint that was deleted while its run kept its other
-// files.
+// CheckpointDeleted returns the error for a checkpoint that was deleted while its run kept its
+// other files.
 func CheckpointDeleted(experiment uint64, name string) error {
 	what := message.New("files.checkpoint_deleted", "path", name, "experiment", experiment)
 	return api.NewError(http.StatusNotFound, what, message.New("files.hint_best_stays", "experiment", experiment))

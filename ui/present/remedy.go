@@ -12,8 +12,8 @@ import (
 
 // These match the line of a program's output that explains its failure.
 var (
-	// readsKeyboard matches debuggers and prompts at the end of their input. A bare EOFError is more
-	// often a worker process that has died.
+	// readsKeyboard matches debuggers and prompts at the end of their input. A bare EOFError is
+	// more often a worker process that has died.
 	readsKeyboard = pattern(`\bBdbQuit\b|^(?:\(Pdb\)|ipdb>)|EOFError: EOF when reading a line|^termios\.error`)
 	// wantsTerminal matches programs that only query or control a terminal.
 	wantsTerminal = pattern(`(?i)not a (?:tty|terminal)|inappropriate ioctl for device|/dev/tty\b|` +
@@ -29,8 +29,8 @@ func pattern(text string) func() *regexp.Regexp {
 }
 
 // Remedy says how to proceed if a program has failed on something that it would have had in the
-// user's own terminal, or has completed without continuing its original. It returns the zero message
-// otherwise.
+// user's own terminal, or has completed without continuing its original. It returns the zero
+// message otherwise.
 func (s *Presenter) Remedy(e *fsm.Experiment) message.Message {
 	if x := s.continues(e); x != nil && x.StartedOver && e.Status == fsm.Completed {
 		return cmp.Or(s.Restart(e), &api.Restart{}).Codes["sentence"]

@@ -232,7 +232,8 @@ func (f Files) Log(ctx context.Context, a *fsm.Attempt, name string, part runs.P
 	return c, readAt(file, c.Data, c.From)
 }
 
-// OutputTimes returns up to limit marks that tell when a run's output was written, from an offset on.
+// OutputTimes returns up to limit marks that tell when a run's output was written, from an offset
+// on.
 func (f Files) OutputTimes(ctx context.Context, run runs.Ref, from int64, limit int) (marks []outlog.Mark, err error) {
 	if err := f.Check(run.Experiment, runs.Output); err != nil {
 		return nil, err

@@ -13,7 +13,8 @@ import (
 )
 
 // Secrets returns the current and retired secrets of a user's runs in a project, by
-// fsm.Secret.ValueID. It omits those that this node cannot decrypt, with an error if one is current.
+// fsm.Secret.ValueID. It omits those that this node cannot decrypt, with an error if one is
+// current.
 type Secrets func(user, project string) (map[string]string, error)
 
 // Masks hide the secrets of one submission.
@@ -45,8 +46,8 @@ type MaskCache struct {
 	size         int
 }
 
-// secretsVersion changes whenever a secret is set, shared or removed, because log indexes only grow,
-// and whenever a run moves to a project, whose secrets it gets in a retry.
+// secretsVersion changes whenever a secret is set, shared or removed, because log indexes only
+// grow, and whenever a run moves to a project, whose secrets it gets in a retry.
 type secretsVersion struct{ count, indexes, lastMove uint64 }
 
 // NewMaskCache returns an empty cache. secrets may be nil if no secrets are stored.

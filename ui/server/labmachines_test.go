@@ -45,7 +45,8 @@ func (m machinesOf) Outlook(context.Context) present.Outlook {
 	return present.Predict(m.input())
 }
 
-// input returns the planner's input for machines that are healthy unless the lab lists them as lost.
+// input returns the planner's input for machines that are healthy unless the lab lists them as
+// lost.
 func (m machinesOf) input() sched.Input {
 	in := sched.Input{View: m.l.state.View(), Now: m.l.Now(), Leading: time.Hour, Health: map[string]sched.Health{}}
 	m.l.mu.Lock()

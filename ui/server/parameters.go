@@ -182,7 +182,8 @@ func checkQuery(row route, r *http.Request) error {
 	return nil
 }
 
-// suggestParameter returns a hint with the parameter that was probably intended, or else with all valid ones.
+// suggestParameter returns a hint with the parameter that was probably intended, or else with all
+// valid ones.
 func suggestParameter(name string, accepted []string) message.Message {
 	near := ownName(strings.ToLower(name))
 	if !slices.Contains(accepted, near) {

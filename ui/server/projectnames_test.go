@@ -43,7 +43,8 @@ func TestProjectNamesInEveryRoute(t *testing.T) {
 			}
 			checked++
 			w := l.ask("GET", path, tokenAna, "")
-			// These runs have no metrics. The two routes that need some say so, and name the project.
+			// These runs have no metrics. The two routes that need some say so, and name the
+			// project.
 			if w.Code != 200 && !strings.Contains(w.Body.String(), "kit_csv_not_found") && row.path != "/api/table" {
 				t.Errorf("%s: status %d: %s", path, w.Code, w.Body)
 			}

@@ -217,8 +217,8 @@ func (s *Server) Handler() http.Handler {
 	return s.limited(h)
 }
 
-// ChooseFiles chooses the files that pending runs take from runs that have ended since, until ctx is
-// done. Only the leader calls it.
+// ChooseFiles chooses the files that pending runs take from runs that have ended since, until ctx
+// is done. Only the leader calls it.
 func (s *Server) ChooseFiles(ctx context.Context, _ uint64) error {
 	s.submit.ChooseFiles(ctx)
 	return nil

@@ -63,8 +63,8 @@ type Config struct {
 	MinFree int64
 	// DiskMeter may be nil.
 	DiskMeter diskbudget.Meter
-	// Modern reports whether all machines can read manifests with modes, holes and hard links. A nil
-	// function means that they can.
+	// Modern reports whether all machines can read manifests with modes, holes and hard links. A
+	// nil function means that they can.
 	Modern func() bool
 	Logger *slog.Logger
 }

@@ -205,7 +205,8 @@ func TestResumeNeverWritesIntoAnotherCopy(t *testing.T) {
 	transfer(t, a, b, old)
 	id := scan(t, a, files{"z": "new"}.writeTo(t, dir), pets).ID
 	in := receive(t, a, b, id)
-	// The process is killed between linking and recording it, and the old version is no longer known.
+	// The process is killed between linking and recording it, and the old version is no longer
+	// known.
 	must(t, in.Close(), os.Remove(in.tree.path(progressFile)))
 	delete(b.trees, old)
 	transfer(t, a, b, id)

@@ -17,8 +17,8 @@ var errReleased = errors.New("the lease was released")
 type Lease struct {
 	Dir      string // the copy if there is one, otherwise the original's path without links
 	Original bool
-	// Withheld lists the credential files that an original had when it was last checked, relative to
-	// Dir. The caller must not modify it.
+	// Withheld lists the credential files that an original had when it was last checked, relative
+	// to Dir. The caller must not modify it.
 	Withheld []string
 
 	cache *Cache

@@ -37,8 +37,8 @@ func (e *entry) copyMode() uint32 {
 	return e.mode&0o775 | legacyMode(e.typ)&0o555
 }
 
-// protection says whether the entries of a copy have their write permissions. It is stored as the
-// mode of the copy's root.
+// protection reports whether the entries of a copy have their write permissions. It is stored as
+// the mode of the copy's root.
 type protection uint32
 
 const (

@@ -94,8 +94,8 @@ func canStandFor(st *unix.Stat_t, e *entry) bool {
 	return isRegular(st) && st.Size == e.size && st.Mode&0o7555 == e.copyMode()&0o555 && keepsBytecodeValid
 }
 
-// unlinkUnfinished removes large files that lack blocks but have their final mode. Such a file is a hard
-// link into another copy, so no block may be written to it.
+// unlinkUnfinished removes large files that lack blocks but have their final mode. Such a file is a
+// hard link into another copy, so no block may be written to it.
 func (in *Incoming) unlinkUnfinished(done []byte) error {
 	for _, s := range in.layout.spans {
 		blocks := done[s.piece : s.piece+s.pieces()]

@@ -27,8 +27,8 @@ func (e *entry) isHole(block store.Digest) bool {
 	return e.holes > 0 && e.isLarge() && block == zeroBlock()
 }
 
-// hashBlock sets f.digest to that of a block, and counts its holes. It judges them by their content,
-// because a compressed file also looks sparse.
+// hashBlock sets f.digest to that of a block, and counts its holes. It judges them by their
+// content, because a compressed file also looks sparse.
 func (f *found) hashBlock(fd int, block []byte, offset int64) error {
 	if f.sparse && len(block) == PieceSize {
 		data, err := unix.Seek(fd, offset, unix.SEEK_DATA)

@@ -89,8 +89,8 @@ func (w *walker) restoreBefore(path string) error {
 
 var errAddition = errors.New("the entry is not part of the version")
 
-// addition hides a name that the version lacks. To tell it from an omission, it starts a visit, which
-// add ends before a directory is listed or a file is hashed.
+// addition hides a name that the version lacks. To tell it from an omission, it starts a visit,
+// which add ends before a directory is listed or a file is hashed.
 func (w *walker) addition(in place, name, path string) error {
 	w.probing = true
 	omitted := w.visit(in, name, path) == nil

@@ -21,8 +21,8 @@ type ViewOptions struct {
 // exactly the version's entries and modes, and belong to the run's account.
 type View struct {
 	Parts []Part // parents first; the first has the Path ""
-	// Reader is the account with which an original is read. It is nil for a copy, and for the node's
-	// own account.
+	// Reader is the account with which an original is read. It is nil for a copy, and for the
+	// node's own account.
 	Reader *account.Account
 	// Mapped means that each Dir must be mounted ID-mapped, so that its owner's files appear as the
 	// account's. A Patch is never mapped. Owner is that owner in an original, which is mapped only

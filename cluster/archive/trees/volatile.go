@@ -39,7 +39,8 @@ func (h *Header) isDisposable(e *entry) bool {
 }
 
 // isSharedMemory reports whether a file is the shared memory of LMDB or SQLite. The first process
-// that opens the database initializes it, so zeros replace content that was lost before it was saved.
+// that opens the database initializes it, so zeros replace content that was lost before it was
+// saved.
 func (e *entry) isSharedMemory() bool {
 	const sqliteRegion = 32 << 10
 	_, name := split(e.path)
@@ -55,8 +56,9 @@ func (t *tree) hasSaved(e *entry) bool {
 	return err == nil && info.Size() == e.size
 }
 
-// restorable returns a function that reports whether the tree can do without an entry of its original.
-// That function reads no file, because a walker has the owner's permissions, and cannot enter the cache.
+// restorable returns a function that reports whether the tree can do without an entry of its
+// original. That function reads no file, because a walker has the owner's permissions, and cannot
+// enter the cache.
 func (t *tree) restorable() func(*entry) bool {
 	sizes := map[string]int64{}
 	saved, _ := os.ReadDir(t.path(savedDir)) // most trees have none

@@ -12,8 +12,8 @@ import (
 const flushEvery = 128 << 20
 
 // writeback bounds the dirty pages of a copy's small files, so that no sync of the log has to wait
-// for gigabytes. Starting each file's writeback separately would prevent the kernel from merging the
-// writes, as it does when it flushes the file system.
+// for gigabytes. Starting each file's writeback separately would prevent the kernel from merging
+// the writes, as it does when it flushes the file system.
 type writeback struct {
 	written  atomic.Int64
 	flushing sync.Mutex

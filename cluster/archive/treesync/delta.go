@@ -13,9 +13,9 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 )
 
-// A manifest is sent as a delta against one that the receiver has. Both ends cut their manifest into
-// chunks at positions that depend only on nearby content. The receiver sends a signature for each of
-// its chunks, and the sender responds with operations:
+// A manifest is sent as a delta against one that the receiver has. Both ends cut their manifest
+// into chunks at positions that depend only on nearby content. The receiver sends a signature for
+// each of its chunks, and the sender responds with operations:
 //
 //	uvarint 2n, n bytes       literal bytes
 //	uvarint 2n+1, uvarint i   n chunks of the base, starting with chunk i

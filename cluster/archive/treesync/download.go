@@ -175,8 +175,8 @@ func (d *download) draw(ctx context.Context, l *link, p *peer) error {
 	if !ok {
 		return l.unexpected(frameHave)
 	}
-	// The plan never exceeds maxRequests. Twice that leaves room for a peer that responds to requests
-	// that it has not been sent; beyond it, dropping one makes that peer stall.
+	// The plan never exceeds maxRequests. Twice that leaves room for a peer that responds to
+	// requests that it has not been sent; beyond it, dropping one makes that peer stall.
 	requests := make(chan request, 2*maxRequests)
 	send := func(r request) {
 		select {

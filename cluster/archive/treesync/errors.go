@@ -22,8 +22,8 @@ type SourceError struct {
 	Node   string // empty for this machine
 	Path   string // the file concerned, if known
 	Reason string // the full description, including Path
-	// Err is trees.ErrChanged, trees.ErrUnreadable or trees.ErrDamaged if the source found the fault,
-	// and trees.ErrInvalid if it sent data that failed verification.
+	// Err is trees.ErrChanged, trees.ErrUnreadable or trees.ErrDamaged if the source found the
+	// fault, and trees.ErrInvalid if it sent data that failed verification.
 	Err error
 }
 

@@ -317,7 +317,8 @@ func TestSwarmTakesOneCopyFromTheOrigin(t *testing.T) {
 	var receivers []*machine
 	for range 5 {
 		m := l.machine()
-		// With an empty copy in place, a machine accepts its peers before its own fetch is scheduled.
+		// With an empty copy in place, a machine accepts its peers before its own fetch is
+		// scheduled.
 		_, err := m.FetchManifest(t.Context(), from(tree, origin))
 		check(t, err)
 		in, err := m.cache.Receive(t.Context(), tree.ID)

@@ -54,7 +54,8 @@ func (s *Syncer) FetchManifest(ctx context.Context, req Request) (trees.Summary,
 // localError marks an error of this machine, which another source would not avoid.
 type localError struct{ error }
 
-// manifest returns the tree's summary. If the manifest is not here, it tries one peer after another.
+// manifest returns the tree's summary. If the manifest is not here, it tries one peer after
+// another.
 func (f *fetch) manifest(ctx context.Context) (trees.Summary, error) {
 	if info, ok := f.s.o.Cache.Info(f.Tree); ok {
 		return info.Summary, nil

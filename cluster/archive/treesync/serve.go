@@ -202,8 +202,8 @@ func (u *upload) send(ctx context.Context) error {
 		switch {
 		case r.err != nil:
 			err = u.s.refuse(ctx, u.link, u.id, r.err)
-			// Closing with unread requests would reset the connection and discard the report, so the
-			// peer gets time to close it first.
+			// Closing with unread requests would reset the connection and discard the report, so
+			// the peer gets time to close it first.
 			_ = backoff.Sleep(ctx, u.s.o.Timeout)
 		case r.referral != "":
 			err = u.write(frameReferral, []byte(r.referral))

@@ -15,9 +15,9 @@ type flow struct {
 	arrived float64 // bytes of the first outstanding piece
 }
 
-// simulate returns the simulated time in which receivers fetch a tree from one origin, and the number
-// of pieces that the origin sends. Each link carries rate bytes per second in each direction, split
-// evenly among its flows.
+// simulate returns the simulated time in which receivers fetch a tree from one origin, and the
+// number of pieces that the origin sends. Each link carries rate bytes per second in each
+// direction, split evenly among its flows.
 func simulate(pieces, receivers int, rate float64) (took time.Duration, fromOrigin int) {
 	const step = 5 * time.Millisecond
 	start := time.Unix(0, 0)

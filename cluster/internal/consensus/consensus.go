@@ -235,7 +235,8 @@ func (w *waits) settle(limit time.Duration) {
 const (
 	// settleLimit is how long a closing member waits for what is under way.
 	settleLimit = 500 * time.Millisecond
-	// closeLimit is how long it waits for raft's end, and then for the log's; FailedLimit the same when the disk failed.
+	// closeLimit is how long it waits for raft's end, and then for the log's; FailedLimit the same
+	// when the disk failed.
 	closeLimit, FailedLimit = 5 * time.Second, 300 * time.Millisecond
 )
 
@@ -246,8 +247,9 @@ func (c *Node) Abandon() {
 	c.Log.Watch.Release()
 }
 
-// Close stops raft, then the wire under it, then the log. Raft forgets futures that are on their way to the state when it
-// shuts down, and who waits for one would wait for ever; so those are let through first.
+// Close stops raft, then the wire under it, then the log. Raft forgets futures that are on their
+// way to the state when it shuts down, and who waits for one would wait for ever; so those are let
+// through first.
 func (c *Node) Close() error {
 	if c.raft == nil {
 		return nil
@@ -260,7 +262,8 @@ func (c *Node) Close() error {
 	}
 	c.raft.DeregisterObserver(c.observer)
 	stopped := c.stop()
-	// Replication may wait up to Tuning.RPC for a peer that is gone; without its connections it ends at once.
+	// Replication may wait up to Tuning.RPC for a peer that is gone; without its connections it
+	// ends at once.
 	wireErr := c.trans.Close()
 	c.Log.Watch.Release()
 	var raftErr error
@@ -304,8 +307,8 @@ func startRaft(config *raft.Config, state raft.FSM, d *raftlog.Log, dir string, 
 	return server, nil
 }
 
-// bounded runs f and waits for it, but not beyond a limit: on a disk that hangs nothing ever ends. What has not ended by
-// then is left to the end of the process.
+// bounded runs f and waits for it, but not beyond a limit: on a disk that hangs nothing ever ends.
+// What has not ended by then is left to the end of the process.
 func bounded(what string, limit time.Duration, f func() error) error {
 	done := make(chan error, 1)
 	var left sync.WaitGroup

@@ -16,20 +16,21 @@ import (
 	"github.com/deveronica/cvlab/cluster/raftlog"
 )
 
-// keptConnections is how many connections to one follower are kept: for entries, heartbeats and commit notifications.
+// keptConnections is how many connections to one follower are kept: for entries, heartbeats and
+// commit notifications.
 const keptConnections = 3
 
 // deadSoon is how soon a message fails on a connection that has died since it was used last.
 const deadSoon = 100 * time.Millisecond
 
-// refused says whether a dial met a machine that answers and a port that nobody listens on.
+// refused reports whether a dial met a machine that answers and a port that nobody listens on.
 func refused(err error) bool { return errors.Is(err, syscall.ECONNREFUSED) }
 
 // passOnTry bounds one attempt to name a successor.
 const passOnTry = 500 * time.Millisecond
 
-// onLiveConnection sends a message again when a kept connection turns out to be dead, as after a restart of the other node. Raft itself would
-// wait for a timer. To send one twice does no harm.
+// onLiveConnection sends a message again when a kept connection turns out to be dead, as after a
+// restart of the other node. Raft itself would wait for a timer. To send one twice does no harm.
 func onLiveConnection(send func() error) error {
 	for tries := 0; ; tries++ {
 		began := time.Now()
@@ -39,7 +40,8 @@ func onLiveConnection(send func() error) error {
 	}
 }
 
-// transport is raft's network transport with a second source of messages: what this node tells itself.
+// transport is raft's network transport with a second source of messages: what this node tells
+// itself.
 type transport struct {
 	*raft.NetworkTransport
 	out     chan raft.RPC
@@ -56,8 +58,8 @@ type transport struct {
 	server atomic.Pointer[raft.Raft]
 }
 
-// book resolves server IDs; raft asks it before every dial, so an address that changed since it was written to the log
-// does no harm.
+// book resolves server IDs; raft asks it before every dial, so an address that changed since it was
+// written to the log does no harm.
 type book func(id string) (hostport string, ok bool)
 
 // ServerAddr implements raft.ServerAddressProvider.
@@ -76,7 +78,8 @@ func newTransport(w *wire, addresses book, times Timing, log *slog.Logger) *tran
 			Logger:                raftlog.NewRaftLogger(log),
 			Stream:                w,
 			MaxPool:               keptConnections,
-			// 1 skips the pipeline, which can stop replicating to a follower for good while heartbeats go on.
+			// 1 skips the pipeline, which can stop replicating to a follower for good while
+			// heartbeats go on.
 			MaxRPCsInFlight: 1,
 			Timeout:         times.RPC,
 		}),
@@ -167,7 +170,8 @@ func (c *Node) Receive(ctx context.Context) error {
 	}
 }
 
-// checkTransfer keeps non-voters out of leadership transfers. Raft lets both messages of a transfer end a healthy leader's term, whoever sends them.
+// checkTransfer keeps non-voters out of leadership transfers. Raft lets both messages of a transfer
+// end a healthy leader's term, whoever sends them.
 func (c *Node) checkTransfer(command any) error {
 	mayTransfer := func(sender []byte) bool {
 		_, leader := c.raft.LeaderWithID() // a follower that is behind may not know yet that its leader votes
@@ -175,7 +179,8 @@ func (c *Node) checkTransfer(command any) error {
 	}
 	switch m := command.(type) {
 	case *raft.RequestVoteRequest:
-		// Not refused: while there is no leader, raft must learn the term of a former voter, or it may never elect one.
+		// Not refused: while there is no leader, raft must learn the term of a former voter, or it
+		// may never elect one.
 		m.LeadershipTransfer = m.LeadershipTransfer && mayTransfer(m.ID)
 	case *raft.TimeoutNowRequest:
 		if !mayTransfer(m.ID) {
@@ -190,7 +195,8 @@ func (t *transport) header(id string) raft.RPCHeader {
 	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: []byte(t.LocalAddr())}
 }
 
-// askToStand has another server stand for election at once, by the message that raft's own leadership transfer ends with.
+// askToStand has another server stand for election at once, by the message that raft's own
+// leadership transfer ends with.
 func (t *transport) askToStand(from string, to raft.Server) error {
 	return bounded("name a successor", passOnTry, func() error {
 		return onLiveConnection(func() error {
@@ -199,8 +205,8 @@ func (t *transport) askToStand(from string, to raft.Server) error {
 	})
 }
 
-// stand makes this server stand for election at once, by the message that a leader sends to its chosen successor. It
-// touches only liveness: terms and votes decide as always.
+// stand makes this server stand for election at once, by the message that a leader sends to its
+// chosen successor. It touches only liveness: terms and votes decide as always.
 func (t *transport) stand(ctx context.Context, id string) error {
 	answer := make(chan raft.RPCResponse, 1)
 	request := &raft.TimeoutNowRequest{RPCHeader: t.header(id)}

@@ -11,8 +11,8 @@ import (
 	"github.com/deveronica/cvlab/cluster/mesh"
 )
 
-// MeshAddress finds a member's mesh: gossip knows where it is now, the registry where it was when it last said so,
-// cluster.json and the log where it was when this node was up last.
+// MeshAddress finds a member's mesh: gossip knows where it is now, the registry where it was when
+// it last said so, cluster.json and the log where it was when this node was up last.
 func (l *Locator) MeshAddress(id string) (hostport string, ok bool) {
 	if id == l.ID {
 		return l.MeshAddr(), true
@@ -44,8 +44,9 @@ func (l *Locator) DialPeer(ctx context.Context, nodeID, protocol string) (net.Co
 	return l.DialMember(ctx, nodeID, addr, protocol)
 }
 
-// DialMember connects to a member at an address, or at its registered one if it is certainly not there. Any member can gossip an address
-// for another one, but only a node itself registers its own (M7).
+// DialMember connects to a member at an address, or at its registered one if it is certainly not
+// there. Any member can gossip an address for another one, but only a node itself registers its own
+// (M7).
 func (l *Locator) DialMember(ctx context.Context, id, addr, protocol string) (net.Conn, error) {
 	conn, err := l.Mesh.Dial(ctx, id, addr, protocol)
 	if err == nil {

@@ -16,15 +16,17 @@ import (
 )
 
 const (
-	// watchTick is how often operations under way are looked at, and restTick how often it is looked whether there are any. One
-	// look counts for a second at most: what a stopped or starved process did not see is not the disk's fault.
+	// watchTick is how often operations under way are looked at, and restTick how often it is
+	// looked whether there are any. One look counts for a second at most: what a stopped or starved
+	// process did not see is not the disk's fault.
 	watchTick, restTick, longestTick = 250 * time.Millisecond, time.Second, time.Second
 	// passOnLimit bounds how long a leader that must stop tries to name its successor.
 	passOnLimit = time.Second
-	// passOnPause lets a successor be elected before this node's connections close: their end makes the next in line stand,
-	// too, and two who stand at once split the votes.
+	// passOnPause lets a successor be elected before this node's connections close: their end makes
+	// the next in line stand, too, and two who stand at once split the votes.
 	passOnPause = 300 * time.Millisecond
-	// slowSync is how long making an entry durable may take before people are told, slowSyncPause how often.
+	// slowSync is how long making an entry durable may take before people are told, slowSyncPause
+	// how often.
 	slowSync, slowSyncPause = 200 * time.Millisecond, 10 * time.Minute
 	// slowSyncLeast is how many measurements make a picture.
 	slowSyncLeast = 100
@@ -53,9 +55,9 @@ type Guard struct {
 	handing atomic.Bool // leadership is being handed to a voter with room
 }
 
-// WatchDisk has another node lead when an operation on the store takes long, and ends the member when it does not end, or a write has
-// failed. Raft itself would go on: its heartbeats need no disk, so a leader would lead, and a follower answer, for ever without
-// taking a single change.
+// WatchDisk has another node lead when an operation on the store takes long, and ends the member
+// when it does not end, or a write has failed. Raft itself would go on: its heartbeats need no
+// disk, so a leader would lead, and a follower answer, for ever without taking a single change.
 func (g *Guard) WatchDisk(ctx context.Context) error {
 	next := time.After(watchTick)
 	longest := watchTick
@@ -105,9 +107,9 @@ func (g *Guard) tellSlowDisk(now, told time.Time) time.Time {
 	return told
 }
 
-// failStop cuts this node off from the others, so that none of them waits for it or counts on it, and gives the error
-// that ends the node. It touches no disk. The process may be unable to end, with threads that hang in the kernel, so
-// everything that others could still reach is closed here.
+// failStop cuts this node off from the others, so that none of them waits for it or counts on it,
+// and gives the error that ends the node. It touches no disk. The process may be unable to end,
+// with threads that hang in the kernel, so everything that others could still reach is closed here.
 func (g *Guard) failStop(ctx context.Context, cause error, led bool) error {
 	g.Log.Error("disk failure; this node is disconnecting from the cluster", "error", cause)
 	g.Stop()
@@ -131,8 +133,9 @@ func (g *Guard) failStop(ctx context.Context, cause error, led bool) error {
 	return cause
 }
 
-// PassOn names a successor by the message that raft's own leadership transfer ends with. The transfer itself passes
-// through raft's main loop, which waits for the disk. Terms and votes decide as always.
+// PassOn names a successor by the message that raft's own leadership transfer ends with. The
+// transfer itself passes through raft's main loop, which waits for the disk. Terms and votes decide
+// as always.
 func (g *Guard) PassOn(ctx context.Context) (to string, ok bool) {
 	if leader, known := g.Leader.Leader(); known && leader != g.ID {
 		return "", false

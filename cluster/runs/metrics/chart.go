@@ -103,8 +103,8 @@ type drawn struct {
 	N       int64
 }
 
-// joinDrawn merges the pieces of a series into one chart with at most want buckets. The moving average
-// carries over from one piece to the next.
+// joinDrawn merges the pieces of a series into one chart with at most want buckets. The moving
+// average carries over from one piece to the next.
 func joinDrawn(parts []drawn, want int, smoothing float64) []Bucket {
 	if len(parts) == 1 {
 		return parts[0].Buckets

@@ -21,8 +21,8 @@ type History struct {
 	Continuation history.Continuation
 	// Scale compares the progress of the attempt with that of its past.
 	Scale history.Scale
-	// EarlierEpochs is the number of epochs before the first one that the attempt has printed, if it
-	// counts them from the start of its process.
+	// EarlierEpochs is the number of epochs before the first one that the attempt has printed, if
+	// it counts them from the start of its process.
 	EarlierEpochs float64
 	// Printed is set if the series are from the output because the files lack the earlier attempts.
 	Printed bool

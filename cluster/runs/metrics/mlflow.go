@@ -24,14 +24,14 @@ type Dated interface {
 const (
 	maxStores      = 16
 	maxStoreEpochs = 1 << 20 // steps whose epoch one read remembers
-	// How long one Update reads a run's stores while the run is live, and after it has ended. A live
-	// read continues at the next Update.
+	// How long one Update reads a run's stores while the run is live, and after it has ended. A
+	// live read continues at the next Update.
 	liveStoreTime  = 2 * time.Second
 	finalStoreTime = time.Minute
 )
 
-// storeReader is the state of a source that is an MLflow store. The source's Identity is the version
-// of the store in which nothing is left to read.
+// storeReader is the state of a source that is an MLflow store. The source's Identity is the
+// version of the store in which nothing is left to read.
 type storeReader struct {
 	mlflow.Reader
 	keys formats.KeySet
@@ -106,8 +106,8 @@ func (r *Run) lookAtStore(ctx context.Context, deadline time.Time, store *mlflow
 	s.Notes = notes
 	s.Complete = complete
 	s.rest = now.Add(min(10*time.Since(began), 10*liveStoreTime))
-	// A write can follow a read within the resolution of file times, so a version counts as read only
-	// when a further read finds nothing.
+	// A write can follow a read within the resolution of file times, so a version counts as read
+	// only when a further read finds nothing.
 	foundNothing := values == 0 && !late && !damaged && !s.mlflow.Busy
 	if complete || foundNothing {
 		s.Identity = version

@@ -39,7 +39,8 @@ type Series struct {
 	Stepped bool
 	// BestSoFar is set by Run.MarkBestSoFar.
 	BestSoFar bool
-	// Partial is set in a History for a series that repeats only the last attempt's part of another.
+	// Partial is set in a History for a series that repeats only the last attempt's part of
+	// another.
 	Partial bool
 
 	parts    []part
@@ -61,9 +62,9 @@ type entry struct {
 	shift    float64 // see pastEntry
 }
 
-// Series lists the series of the attempt alone, sorted by key. A metric has the same name across files, runs and
-// attempts: a name never includes a time, host or process, and a metric written by two loggers is
-// listed once.
+// Series lists the series of the attempt alone, sorted by key. A metric has the same name across
+// files, runs and attempts: a name never includes a time, host or process, and a metric written by
+// two loggers is listed once.
 func (r *Run) Series() []Series {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -96,7 +97,8 @@ func (r *Run) named(all []*entry, fromOutput bool) []Series {
 			}
 			continue
 		}
-		// A table keeps its names if the event files beside it have other values, such as one per batch.
+		// A table keeps its names if the event files beside it have other values, such as one per
+		// batch.
 		if formats.IsEvents(e.File) && slices.ContainsFunc(byName[e.Key], func(o *entry) bool { return path.Dir(o.File) == e.of && o.File != ownFile }) {
 			e.Key = "events/" + e.Key
 		}

@@ -8,8 +8,8 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// feed passes the next bytes to the reader. The output goes line by line, so that a value belongs to
-// the line during which the reader emits it.
+// feed passes the next bytes to the reader. The output goes line by line, so that a value belongs
+// to the line during which the reader emits it.
 func (s *source) feed(data []byte, sink formats.Sink) {
 	if s.File != outputFile {
 		s.reader.Feed(data, sink)

@@ -54,7 +54,8 @@ func (r *Run) HasOutput() bool {
 	return r.sources[outputFile] != nil
 }
 
-// EpochsLeft returns how many epochs the output has announced but not begun, if it names their number.
+// EpochsLeft returns how many epochs the output has announced but not begun, if it names their
+// number.
 func (r *Run) EpochsLeft() (left float64, known bool) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()

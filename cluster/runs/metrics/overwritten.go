@@ -7,8 +7,8 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs"
 )
 
-// This file notices when a training replaces the values of an earlier one. Nothing in the files shows
-// that afterwards, so it is recorded when it happens.
+// This file notices when a training replaces the values of an earlier one. Nothing in the files
+// shows that afterwards, so it is recorded when it happens.
 
 // Overwritten reports whether a file was seen to lose curves that the attempt had written to it.
 func (r *Run) Overwritten(file string) bool {
@@ -27,7 +27,8 @@ func (r *Run) noteOverwritten(file string) {
 	r.record(timelineEntry{File: file, Overwritten: true})
 }
 
-// compareLog checks that a log in place of the output still begins with the bytes that old has read.
+// compareLog checks that a log in place of the output still begins with the bytes that old has
+// read.
 func (r *Run) compareLog(old *source, f *runs.Reader) {
 	log := r.selection.Output
 	hasCurves := len(old.Passes) > 0 && old.Passes[0].Advances > 0
@@ -41,8 +42,8 @@ func (r *Run) compareLog(old *source, f *runs.Reader) {
 	}
 }
 
-// compareVersions checks that a metrics file still begins with the same values. Its bytes may differ,
-// because many programs write their whole history again after each epoch.
+// compareVersions checks that a metrics file still begins with the same values. Its bytes may
+// differ, because many programs write their whole history again after each epoch.
 func (r *Run) compareVersions(old, s *source) {
 	if old.longest != nil {
 		old = old.longest

@@ -44,7 +44,8 @@ func (s *Series) extend(p part, all *Bucket, t trail) {
 	s.parts = append(s.parts, p)
 }
 
-// extendBy appends the points of parts with indexes in [from, to) to a series, at shifted positions.
+// extendBy appends the points of parts with indexes in [from, to) to a series, at shifted
+// positions.
 func (r *Run) extendBy(s *Series, parts []part, from, to int64, shift history.Seam) error {
 	for _, p := range parts {
 		length := p.len()

@@ -14,8 +14,8 @@ import (
 type Pass struct {
 	// Point is the index of its first point in the file.
 	Point int64
-	// Offset is where its first line of the output begins. Its heading lies between After and there.
-	// End is where its last line with a position ends.
+	// Offset is where its first line of the output begins. Its heading lies between After and
+	// there. End is where its last line with a position ends.
 	Offset, After, End int64
 	// First and Last are positions, and Advances counts the increases between them.
 	First, Last float64

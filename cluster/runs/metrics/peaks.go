@@ -24,7 +24,8 @@ type Peak struct {
 // maxPeaks is the number of equal best values that Peaks returns.
 const maxPeaks = 100
 
-// Peaks returns when the program had the weights with the best value of a series among all, in order.
+// Peaks returns when the program had the weights with the best value of a series among all, in
+// order.
 func (r *Run) Peaks(all []Series, key string, goal fsm.Goal) ([]Peak, error) {
 	i := slices.IndexFunc(all, func(s Series) bool { return s.Key == key && s.File != SystemFile })
 	if i < 0 {
@@ -91,7 +92,8 @@ func ofAttempt(c history.Curve, spans []span, attempt int) history.Curve {
 	return history.Curve{}
 }
 
-// trainingLoss returns the training loss with the most values, other than score, or an empty series.
+// trainingLoss returns the training loss with the most values, other than score, or an empty
+// series.
 func trainingLoss(all []Series, score *Series) *Series {
 	loss := new(Series)
 	for i := range all {

@@ -30,7 +30,8 @@ type Section struct {
 type Selection struct {
 	// Output takes the place of the attempt's output, unless both it and Files are zero.
 	Output Section
-	// FollowsTraining reads Output as what follows the last epoch, where scores need not name a split.
+	// FollowsTraining reads Output as what follows the last epoch, where scores need not name a
+	// split.
 	FollowsTraining bool
 	// Files holds the metrics files by path, or is nil for all of them. Only then does the Run list
 	// the attempt's files itself; otherwise Found must.

@@ -13,8 +13,8 @@ import (
 // maxSkipped is the number of steps that a note lists.
 const maxSkipped = 20
 
-// skippedNote names the evaluations that interruptions have cost a history, by its first series that
-// lacks any. It returns zero if none is known. The caller holds mu.
+// skippedNote names the evaluations that interruptions have cost a history, by its first series
+// that lacks any. It returns zero if none is known. The caller holds mu.
 func (r *Run) skippedNote(all []Series) (message.Message, error) {
 	read := curveReader{run: r}
 	for i := range all {

@@ -118,7 +118,8 @@ type key struct {
 	// unknown. Either rules out a binary search. They ignore the end of the Unplaced points.
 	Unsorted bool `json:"unsorted,omitempty"`
 	Erratic  bool `json:"erratic,omitempty"`
-	// Stepped is set if a step after those points is ever something other than a position in epochs.
+	// Stepped is set if a step after those points is ever something other than a position in
+	// epochs.
 	Stepped bool `json:"stepped,omitempty"`
 	// Counter is the Point.counter that all of its points have, or "".
 	Counter string `json:"counter,omitempty"`
@@ -218,8 +219,8 @@ func (s *source) continues(f *runs.Reader, identity string) bool {
 	return err == nil && head == s.Head && tail == s.Tail
 }
 
-// endsDocument reports whether a small file ends like JSON that json.dump has written. Waiting for a
-// newline would hide its values until the end of the run.
+// endsDocument reports whether a small file ends like JSON that json.dump has written. Waiting for
+// a newline would hide its values until the end of the run.
 func endsDocument(name string, f *runs.Reader) bool {
 	if path.Ext(name) != ".json" || f.Size == 0 || f.Size > alwaysWhole {
 		return false
@@ -325,8 +326,8 @@ func (s *source) add(name string, p formats.Point) {
 	s.waiting++
 }
 
-// feedMarked passes the next bytes to the reader in pieces that end at the marks, so that each point
-// gets the time of the first mark after it.
+// feedMarked passes the next bytes to the reader in pieces that end at the marks, so that each
+// point gets the time of the first mark after it.
 func (s *source) feedMarked(data []byte, sink formats.Sink) {
 	for len(data) > 0 {
 		for len(s.marks) > 0 && s.marks[0].end <= s.Offset {

@@ -16,8 +16,8 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/outlog"
 )
 
-// Journal is implemented by the Files of an attempt whose clocks can be kept with its files, so that
-// they outlive the cache and the machine.
+// Journal is implemented by the Files of an attempt whose clocks can be kept with its files, so
+// that they outlive the cache and the machine.
 type Journal interface {
 	// Record appends a line to runs.ClockFile, if the attempt runs on this machine.
 	Record(line []byte)

@@ -162,7 +162,8 @@ func assignsUnrelatedValues(n ast.Node) bool {
 	})
 }
 
-// origin returns the function that computes a value, the collection that holds it, or else the value.
+// origin returns the function that computes a value, the collection that holds it, or else the
+// value.
 func origin(e ast.Expr) string {
 	switch e := e.(type) {
 	case *ast.CallExpr:

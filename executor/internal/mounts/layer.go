@@ -17,9 +17,9 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/places"
 )
 
-// Layer makes a mount an overlay: the job can change what it sees of Source, and the changes go to a
-// directory of its own. Layers are mounted before all other mounts, whose sources may lie in them.
-// Their targets must be real paths that exist.
+// Layer makes a mount an overlay: the job can change what it sees of Source, and the changes go to
+// a directory of its own. Layers are mounted before all other mounts, whose sources may lie in
+// them. Their targets must be real paths that exist.
 type Layer struct {
 	// Dir holds the changes in its subdirectory places.Upper, which must exist.
 	Dir string `json:"dir"`
@@ -154,9 +154,10 @@ func (o *overlay) lower(source string, user *account.Account) (string, error) {
 		o.helpers = append(o.helpers, at)
 		dir = o.open(at)
 	}
-	// An overlay reads its layers with the permissions of whoever mounted it. A file server may deny
-	// root, a stub would disclose any file that is put in its place, and a mapping any private file
-	// that its owner adds. A second overlay below, mounted as another account, solves all that.
+	// An overlay reads its layers with the permissions of whoever mounted it. A file server may
+	// deny root, a stub would disclose any file that is put in its place, and a mapping any private
+	// file that its owner adds. A second overlay below, mounted as another account, solves all
+	// that.
 	if o.Owner != nil {
 		reader = &account.Account{UID: lastID, GID: lastID}
 	} else if reader == nil || (!o.Stubs && isLocal(dir)) {
@@ -179,7 +180,8 @@ func isLocal(dir string) bool {
 	return unix.Statfs(dir, &s) == nil && slices.Contains(local, s.Type)
 }
 
-// relink makes the relative links that lead out of the subdirectory sub of a mounted layer absolute.
+// relink makes the relative links that lead out of the subdirectory sub of a mounted layer
+// absolute.
 func (l *Layer) relink(layer, sub string) error {
 	root, err := os.OpenRoot(layer)
 	if err != nil {

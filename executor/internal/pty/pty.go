@@ -59,7 +59,8 @@ func Detach(master *os.File) error {
 	}))
 }
 
-// ReadBuffered reads output that the terminal already holds. It never blocks, and ignores deadlines.
+// ReadBuffered reads output that the terminal already holds. It never blocks, and ignores
+// deadlines.
 func ReadBuffered(master *os.File, p []byte) (n int, err error) {
 	err = fsutil.WithFD(master, func(fd int) (err error) {
 		n, err = unix.Read(fd, p)

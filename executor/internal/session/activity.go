@@ -9,8 +9,9 @@ import (
 const (
 	// reportInterval is the minimum time between two reports of activity.
 	reportInterval = 100 * time.Millisecond
-	// Traffic below quietBytes per quietWindow is not activity. Editors exchange heartbeats of about
-	// 1 KiB per minute inside their channels, and a forgotten window must not hold a GPU forever.
+	// Traffic below quietBytes per quietWindow is not activity. Editors exchange heartbeats of
+	// about 1 KiB per minute inside their channels, and a forgotten window must not hold a GPU
+	// forever.
 	quietBytes  = 4 << 10
 	quietWindow = time.Minute
 )

@@ -172,8 +172,8 @@ func (c *channel) start(argv []string) (run func() int) {
 	}
 }
 
-// copyPipes returns once the child has exited and its output is complete. As with sshd, a background
-// process delays that unless its output is redirected.
+// copyPipes returns once the child has exited and its output is complete. As with sshd, a
+// background process delays that unless its output is redirected.
 func (c *channel) copyPipes() int {
 	meter := func(w io.Writer) io.Writer { return c.server.activity.meter(w, false) }
 	// Each copy ends when either side closes, which is not an error.

@@ -27,8 +27,8 @@ type child struct {
 
 func newChildren() *children { return &children{running: map[int]*child{}} }
 
-// reap starts reaping children for the rest of this process's life. Package os/exec must not be used
-// afterward.
+// reap starts reaping children for the rest of this process's life. Package os/exec must not be
+// used afterward.
 func (c *children) reap() {
 	c.reaping.Do(func() {
 		changed := make(chan os.Signal, 1)

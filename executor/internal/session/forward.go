@@ -214,8 +214,8 @@ func (s *server) forwardRemote(ctx context.Context, l net.Listener, kind string,
 	})
 }
 
-// agent returns the path of a socket that leads to the client's SSH agent until the connection ends,
-// or "" if it cannot be created.
+// agent returns the path of a socket that leads to the client's SSH agent until the connection
+// ends, or "" if it cannot be created.
 func (s *server) agent(ctx context.Context) string {
 	s.agentOnce.Do(func() {
 		dir, err := os.MkdirTemp("/tmp", "cvlab-agent-") // the run's TMPDIR may be too long for a socket

@@ -51,7 +51,8 @@ func Start(pid int, list []mounts.Mount, state string) (*Watcher, error) {
 		namespace: proc.Of(pid).Link("ns/mnt"), files: newFileSet(filepath.Dir(state)),
 	}
 	for _, point := range diskMounts(visible) {
-		// Only the first event tells of a file that stays open, and only the second of a mapped one.
+		// Only the first event tells of a file that stays open, and only the second of a mapped
+		// one.
 		const mask = unix.FAN_MODIFY | unix.FAN_CLOSE_WRITE
 		err := unix.FanotifyMark(fd, unix.FAN_MARK_ADD|unix.FAN_MARK_MOUNT, mask, unix.AT_FDCWD, proc.Of(pid).Path("root")+point)
 		if err != nil && !errors.Is(err, unix.ENOENT) { // or another mount hides it

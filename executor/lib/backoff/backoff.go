@@ -18,8 +18,9 @@ func Sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// Interval returns the pause before the next poll for a condition that has been awaited since start.
-// It grows from 10 to 100 ms with a twentieth of the wait, so that a long wait uses little CPU.
+// Interval returns the pause before the next poll for a condition that has been awaited since
+// start. It grows from 10 to 100 ms with a twentieth of the wait, so that a long wait uses little
+// CPU.
 func Interval(start time.Time) time.Duration {
 	return min(max(time.Since(start)/20, 10*time.Millisecond), 100*time.Millisecond)
 }

@@ -9,7 +9,8 @@ import (
 	"testing"
 )
 
-// enterTree changes to a directory that has a tree "a" with each type of file, and returns its path.
+// enterTree changes to a directory that has a tree "a" with each type of file, and returns its
+// path.
 func enterTree(t *testing.T) string {
 	t.Helper()
 	dir, err := filepath.EvalSymlinks(t.TempDir())

@@ -1,5 +1,5 @@
-// Package localdata recognizes what a directory on this machine contains: data, or a library's cache
-// of pretrained weights. It reads only a few entries, however large the directory is.
+// Package localdata recognizes what a directory on this machine contains: data, or a library's
+// cache of pretrained weights. It reads only a few entries, however large the directory is.
 package localdata
 
 import (

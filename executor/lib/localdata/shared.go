@@ -77,8 +77,8 @@ func ServerOf(mounts []proc.Mount, name string) string {
 	return point
 }
 
-// ClosedToRoot returns the first ancestor of an absolute path that is on a file server and closed to
-// other accounts, or "". Such a server usually treats root as one of those.
+// ClosedToRoot returns the first ancestor of an absolute path that is on a file server and closed
+// to other accounts, or "". Such a server usually treats root as one of those.
 func ClosedToRoot(name string) string {
 	mounts, _ := proc.Self.Mounts() // without them, nothing is known to be shared
 	for end := 1; end < len(name); end++ {

@@ -1,5 +1,5 @@
-// Package outlog defines the format of an output file whose middle was dropped, and of the file that
-// records when the output was written.
+// Package outlog defines the format of an output file whose middle was dropped, and of the file
+// that records when the output was written.
 //
 // A job appends to its output file directly, so the only safe way to free space is to punch a hole.
 // The supervisor does that, and writes a note in front of the hole. Readers see the file without

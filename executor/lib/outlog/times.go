@@ -10,8 +10,8 @@ import (
 )
 
 // A times file records when an output grew. It has a header with the output's gap, because a copy
-// of the output does not know its gap, and then one fixed-size Mark after another, in order. Numbers
-// are little-endian.
+// of the output does not know its gap, and then one fixed-size Mark after another, in order.
+// Numbers are little-endian.
 const (
 	timesMagic = "cvtimes1"
 	// TimesHeaderSize is the size of the header, and so the offset of the first mark.
@@ -52,8 +52,8 @@ func numberAt(b []byte, offset int) int64 { return int64(binary.LittleEndian.Uin
 var ErrNoTimes = errors.New("the output has no timestamps")
 
 // ReadTimes returns up to limit marks of a times file, starting with the one that covers offset
-// from. All offsets refer to the visible output. gap is the output's current gap, or zero to use the
-// one that the file recorded last.
+// from. All offsets refer to the visible output. gap is the output's current gap, or zero to use
+// the one that the file recorded last.
 func ReadTimes(file io.ReaderAt, size int64, gap Gap, from int64, limit int) ([]Mark, error) {
 	if size < TimesHeaderSize {
 		return nil, ErrNoTimes

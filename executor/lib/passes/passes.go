@@ -29,7 +29,8 @@ const (
 	ArchiveScrub  Loop = "archive scrub"  // releases damaged content, so that it is sent again
 )
 
-// Control controls the loops of one node, also across its restarts. The zero value is ready for use.
+// Control controls the loops of one node, also across its restarts. The zero value is ready for
+// use.
 type Control struct {
 	mu      sync.Mutex
 	loops   map[Loop]*state

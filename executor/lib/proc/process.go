@@ -75,7 +75,8 @@ func (f File) Writable() bool {
 	return err == nil && link.Mode()&0o200 != 0
 }
 
-// OOMScore returns a process's adjustment of the order in which the kernel kills for lack of memory.
+// OOMScore returns a process's adjustment of the order in which the kernel kills for lack of
+// memory.
 func (d Dir) OOMScore() int {
 	score, _ := strconv.Atoi(strings.TrimSpace(d.Read("oom_score_adj")))
 	return score

@@ -16,8 +16,9 @@ var (
 	condaMetadata = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^([\w.+-]+)-([\w.+!]+)-([\w.+]+)\.json$`) })
 )
 
-// List returns the packages that are installed under a prefix, as lines of a requirements file. Those
-// of conda follow as comments. glob returns the sorted paths in a directory that match a pattern.
+// List returns the packages that are installed under a prefix, as lines of a requirements file.
+// Those of conda follow as comments. glob returns the sorted paths in a directory that match a
+// pattern.
 func List(prefix string, glob func(dir, pattern string) []string) []string {
 	list := func(dir string, pattern *regexp.Regexp, line string) (lines []string) {
 		for _, file := range glob(dir, "*") {

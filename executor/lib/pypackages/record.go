@@ -17,8 +17,8 @@ func IsRecord(name string) bool {
 	return ofConda || strings.HasSuffix(name, ".dist-info/RECORD")
 }
 
-// ReadRecord returns the files of a conda package or a wheel, relative to the parent of the record's
-// directory.
+// ReadRecord returns the files of a conda package or a wheel, relative to the parent of the
+// record's directory.
 func ReadRecord(name string, r io.Reader) []string {
 	const maxFiles = 1 << 20
 	r = io.LimitReader(r, MaxRecord)

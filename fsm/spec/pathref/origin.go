@@ -122,8 +122,8 @@ type Mention struct {
 	Moved bool
 }
 
-// Relocate rewrites the absolute paths of shipped code in text to the copy of the tree at to. before
-// is the text that precedes it, such as a flag. It also returns all paths into the tree.
+// Relocate rewrites the absolute paths of shipped code in text to the copy of the tree at to.
+// before is the text that precedes it, such as a flag. It also returns all paths into the tree.
 func (o Origin) Relocate(before, text, to string) (string, []Mention) {
 	var all []Mention
 	for _, root := range o.spellings() {

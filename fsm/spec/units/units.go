@@ -31,7 +31,8 @@ var (
 	unitText    = lazyregexp.New(`^([0-9]{1,9}(?:\.[0-9]{1,6})?)\s*([a-z]+|[가-힣]+)[\s,]*`)
 )
 
-// timeUnits are the units of durations in the order in which they may follow each other, in seconds, with all their spellings.
+// timeUnits are the units of durations in the order in which they may follow each other, in
+// seconds, with all their spellings.
 func timeUnits() []timeUnit {
 	return []timeUnit{
 		{7 * 24 * 3600, "w week weeks 주"}, {24 * 3600, "d day days 일"}, {3600, "h hr hrs hour hours 시간"},
@@ -44,8 +45,9 @@ type timeUnit struct {
 	names   string
 }
 
-// ParseGPUMemory reads a size in bytes such as 20GiB, 20GB, 500MiB or 1.5TiB; iB counts by 1024, B by 1000, and a bare G is a
-// GiB, as GPU memory is counted. A number without a unit is refused: nobody means 20 bytes.
+// ParseGPUMemory reads a size in bytes such as 20GiB, 20GB, 500MiB or 1.5TiB; iB counts by 1024, B
+// by 1000, and a bare G is a GiB, as GPU memory is counted. A number without a unit is refused:
+// nobody means 20 bytes.
 func ParseGPUMemory(s string) (uint64, error) {
 	n, ok := SizeOf(s)
 	switch {

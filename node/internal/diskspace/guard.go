@@ -2,8 +2,8 @@
 //
 // The guard polls the free bytes and inodes, and measures the runs whenever either has changed
 // enough. Below the floor, it suspends the runs while copies yield their space. When less than half
-// of the floor is left, it kills the run that is taking the rest. It also records the cause, for the
-// runs that fail on a full disk. The supervisor truncates endless output.
+// of the floor is left, it kills the run that is taking the rest. It also records the cause, for
+// the runs that fail on a full disk. The supervisor truncates endless output.
 package diskspace
 
 import (

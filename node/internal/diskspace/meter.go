@@ -192,7 +192,8 @@ func (m *meter) openFiles(pids []int) []openFile {
 			if !open.Writable() {
 				continue
 			}
-			// The file may be on a network file system that hangs, so ask for cached attributes first.
+			// The file may be on a network file system that hangs, so ask for cached attributes
+			// first.
 			var x unix.Statx_t
 			err := unix.Statx(unix.AT_FDCWD, open.Path, unix.AT_STATX_DONT_SYNC, unix.STATX_TYPE, &x)
 			if err == nil && unix.Mkdev(x.Dev_major, x.Dev_minor) != m.device {

@@ -45,7 +45,8 @@ func (e *Environment) Whole(to string) *Relocation {
 // visible. The result includes the entries of the venv that refer to them; see [Redirected].
 func (e *Environment) BaseOnly(to string) *Relocation { return &Relocation{env: e, to: to} }
 
-// Redirected returns the entries of a venv that must be replaced by those of [Environment.BaseOnly].
+// Redirected returns the entries of a venv that must be replaced by those of
+// [Environment.BaseOnly].
 func Redirected() []string { return []string{"bin", "pyvenv.cfg"} }
 
 // Path returns where a run finds a file whose original path has no symlinks.

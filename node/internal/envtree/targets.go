@@ -21,8 +21,8 @@ var targetList = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^(?:(?:sm|compute)_\d{2,3}[a-z]? ?)+\x00$`)
 })
 
-// torchTargets returns the GPU architectures for which the PyTorch package in dir was compiled, such
-// as "sm_80 sm_90 compute_90", or "" if it finds none. No metadata has them, and importing the
+// torchTargets returns the GPU architectures for which the PyTorch package in dir was compiled,
+// such as "sm_80 sm_90 compute_90", or "" if it finds none. No metadata has them, and importing the
 // package would run the user's code. Wheels have the library in the package; conda's packages have
 // it there or link it from there.
 func (r root) torchTargets(dir string) string {

@@ -29,7 +29,8 @@ func ParseExclusions(values []string) (Exclusions, error) {
 	return all, nil
 }
 
-// names reports whether word is the index or UUID of a GPU, or of the GPU that it is an instance of.
+// names reports whether word is the index or UUID of a GPU, or of the GPU that it is an instance
+// of.
 func names(word string, g GPU) bool {
 	namesParent := g.Parent != "" && (strings.EqualFold(word, g.Parent) || word == strconv.Itoa(g.Index/100-1))
 	return word == strconv.Itoa(g.Index) || strings.EqualFold(word, g.UUID) || namesParent

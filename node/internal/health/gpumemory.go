@@ -112,8 +112,8 @@ func (m *GPUMemory) Peak(token fsm.Token) uint64 {
 	return m.peaks[token]
 }
 
-// Unified returns the host memory that an attempt has allocated through GPUs without memory of their
-// own. The kernel charges it to no process or control group.
+// Unified returns the host memory that an attempt has allocated through GPUs without memory of
+// their own. The kernel charges it to no process or control group.
 func (m *GPUMemory) Unified(token fsm.Token) uint64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// outsideGrace is how long a GPU counts as in use after a process outside the queue last computed
-	// on it. It covers the pause between two debugging runs.
+	// outsideGrace is how long a GPU counts as in use after a process outside the queue last
+	// computed on it. It covers the pause between two debugging runs.
 	outsideGrace = 10 * time.Minute
 	// loadLag is how long a GPU's utilization may still show a run that has ended.
 	loadLag = 5 * time.Second
@@ -134,7 +134,8 @@ func (w *watchedGPU) classify(g gpu.GPU, holders []fsm.Token, owners func() Owne
 			f.small = cmp.Or(p.MemoryUsed, g.MemoryUsed) < smallProcess
 			foreign[p.PID] = f
 		default:
-			// It has exited, or it appeared under a run and the node cannot see it, as from a container.
+			// It has exited, or it appeared under a run and the node cannot see it, as from a
+			// container.
 			own[p.PID] = true
 		}
 	}
@@ -178,8 +179,8 @@ func (w *watchedGPU) measure(g gpu.GPU, now time.Time) {
 	}
 }
 
-// isDesktop reports whether a process name, as the kernel truncates it, is that of a display server.
-// Drivers list some of them as compute processes.
+// isDesktop reports whether a process name, as the kernel truncates it, is that of a display
+// server. Drivers list some of them as compute processes.
 func isDesktop(name string) bool {
 	return slices.Contains([]string{
 		"Xorg", "Xwayland", "gnome-shell", "gnome-remote-de", "kwin_wayland", "kwin_x11", "plasmashell",

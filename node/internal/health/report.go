@@ -97,8 +97,8 @@ type runReport struct {
 	Epoch      int    `json:"e,omitempty"`
 	Epochs     int    `json:"t,omitempty"`
 	Permille   int    `json:"p,omitempty"`
-	// The remaining fields are those of printed.Speed, in seconds. Older nodes send a remaining time
-	// as "l" instead.
+	// The remaining fields are those of printed.Speed, in seconds. Older nodes send a remaining
+	// time as "l" instead.
 	Whole  int64 `json:"w,omitempty"`
 	Since  int64 `json:"s,omitempty"`
 	Timed  int   `json:"m,omitempty"`

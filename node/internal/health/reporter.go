@@ -13,8 +13,8 @@ import (
 	"github.com/deveronica/cvlab/node/internal/resources"
 )
 
-// Reporter tells the others how this machine feels: the leader once a second and at once when something changed, all
-// others by gossip when something changed.
+// Reporter tells the others how this machine feels: the leader once a second and at once when
+// something changed, all others by gossip when something changed.
 type Reporter struct {
 	Member   publisher
 	Monitor  measurer
@@ -77,7 +77,8 @@ func (b *Reporter) Run(ctx context.Context) error {
 			b.Logger.ErrorContext(ctx, "could not encode the health report", "error", err)
 		} else {
 			b.Member.SendHealth(payload)
-			// Every now and then also to all, so that a page served while there is no leader shows figures of this minute.
+			// Every now and then also to all, so that a page served while there is no leader shows
+			// figures of this minute.
 			if publish || n%publishEvery == 0 {
 				b.Member.PublishHealth(payload)
 			}
@@ -97,5 +98,6 @@ func (b *Reporter) Run(ctx context.Context) error {
 	}
 }
 
-// publishEvery is in health reports: each costs one gossip broadcast, which a hundred machines can afford every 10 s.
+// publishEvery is in health reports: each costs one gossip broadcast, which a hundred machines can
+// afford every 10 s.
 const publishEvery = 10

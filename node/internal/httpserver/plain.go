@@ -26,8 +26,8 @@ func needsInstructions(r *http.Request) bool {
 	return strings.HasPrefix(r.URL.Path, "/api/") && !follows && !browser
 }
 
-// instructions is a problem response with the lines that repeat a request over HTTPS. The lines have
-// no double quotes, so they can be copied from the raw JSON.
+// instructions is a problem response with the lines that repeat a request over HTTPS. The lines
+// have no double quotes, so they can be copied from the raw JSON.
 type instructions struct {
 	*api.Error
 	Setup  []string `json:"setup"`

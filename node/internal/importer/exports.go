@@ -238,7 +238,8 @@ func (t *exportTree) walk(dir, to string, add func(from, to string, info fs.File
 	}
 }
 
-// spec returns the submission of a new experiment. Datasets and variables are not part of an export.
+// spec returns the submission of a new experiment. Datasets and variables are not part of an
+// export.
 func (x *exportedRun) spec(project, config string) fsm.Spec {
 	was := x.Run.Spec
 	s := fsm.Spec{

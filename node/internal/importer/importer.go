@@ -59,10 +59,12 @@ type Importer struct {
 const (
 	// importStage begins the names under which files lie until their experiment has its number.
 	importStage = ".import-"
-	// One sync of the disk makes a batch durable: at most so many runs, and no more of them once so many bytes are there.
+	// One sync of the disk makes a batch durable: at most so many runs, and no more of them once so
+	// many bytes are there.
 	batchRuns  = 512
 	batchBytes = 1 << 30
-	// importedAtOnce is how many runs are copied, and then stored, side by side: the log syncs once for all that wait.
+	// importedAtOnce is how many runs are copied, and then stored, side by side: the log syncs once
+	// for all that wait.
 	importedAtOnce = 64
 	// listedAtOnce is the page size with which a known run is checked for lost files.
 	listedAtOnce = 10_000
@@ -223,7 +225,8 @@ func (m *Importer) has(run runs.Ref) bool {
 	return fsutil.Exists(m.home(run))
 }
 
-// take brings the files of a batch, makes them durable, commits the experiments and puts the files in their place, in this order.
+// take brings the files of a batch, makes them durable, commits the experiments and puts the files
+// in their place, in this order.
 func (m *importing) take(ctx context.Context, batch []*importItem) error {
 	var coming []*importItem
 	var claimed int64
@@ -436,7 +439,8 @@ func (m *importing) copy(ctx context.Context, a *importItem) error {
 	return nil
 }
 
-// createLinks creates the links among files. They come last, so that nothing is written through one.
+// createLinks creates the links among files. They come last, so that nothing is written through
+// one.
 func createLinks(dir string, files []pastFile) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {

@@ -133,9 +133,9 @@ func needsBackup(v fsm.View, t *fsm.Tree, without string) bool {
 	return v.IsCurrent(t.ID) && (!holders[0].Original || v.Removed(t.Owner))
 }
 
-// backUpDelay returns how long self should wait before it volunteers as the second holder of a tree,
-// and false if it should not. Machines take turns in an order that depends on the tree, so that the
-// first one with room gets it, without knowing the others' room.
+// backUpDelay returns how long self should wait before it volunteers as the second holder of a
+// tree, and false if it should not. Machines take turns in an order that depends on the tree, so
+// that the first one with room gets it, without knowing the others' room.
 func backUpDelay(t *fsm.Tree, self string, candidates []string) (time.Duration, bool) {
 	if t.Holder(self) != nil || !slices.Contains(candidates, self) {
 		return 0, false

@@ -12,8 +12,8 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// localize answers a request for a tree on this machine's own disks. Runs use the original until the
-// copy is complete, and also if it fails. After an error, the request still stands.
+// localize answers a request for a tree on this machine's own disks. Runs use the original until
+// the copy is complete, and also if it fails. After an error, the request still stands.
 func (f *fetcher) localize(ctx context.Context, id trees.ID, t *fsm.Tree) error {
 	var reason message.Message
 	if info, _ := f.cache.Info(id); localdata.Shared(info.Original) {

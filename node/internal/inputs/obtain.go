@@ -66,8 +66,8 @@ func (f *fetcher) obtain(ctx context.Context, id trees.ID, t *fsm.Tree) error {
 	return f.report(ctx, &fsm.FailTree{Tree: t.ID, Node: f.self, Reason: f.fetchFailure(t, err)})
 }
 
-// sourcesSufferOutage reports whether another machine cannot serve a tree only because a file server
-// does not respond.
+// sourcesSufferOutage reports whether another machine cannot serve a tree only because a file
+// server does not respond.
 func (f *fetcher) sourcesSufferOutage(ctx context.Context, id trees.ID) bool {
 	var nodes []string
 	for _, h := range f.otherSources(id) {
@@ -112,6 +112,7 @@ func (f *fetcher) fetch(ctx context.Context, id trees.ID) error {
 		return err
 	}
 	defer release()
-	// treesync has its own timeouts, but may block on a local original that supplies unchanged files.
+	// treesync has its own timeouts, but may block on a local original that supplies unchanged
+	// files.
 	return f.watch.run(ctx, id.String(), math.MaxInt64, func(ctx context.Context, _ func()) error { return f.sync.Fetch(ctx, f.request(id)) })
 }

@@ -16,18 +16,19 @@ import (
 )
 
 const (
-	// probeTime is how long a directory may take to respond. It allows for an automounter, or a disk
-	// that spins up.
+	// probeTime is how long a directory may take to respond. It allows for an automounter, or a
+	// disk that spins up.
 	probeTime = 20 * time.Second
 	// stallTime is how long a scan may go without progress.
 	stallTime = 2 * time.Minute
-	// checkTime is the time per file that a check of an original may take, in addition to stallTime.
+	// checkTime is the time per file that a check of an original may take, in addition to
+	// stallTime.
 	checkTime = 2 * time.Millisecond
 	// checkWait is how long the start of a run waits for the check of a dataset's original. That
 	// covers about 50,000 files on a local disk; a larger one is checked while the run starts.
 	checkWait = 300 * time.Millisecond
-	// adoptedFor is the least time for which an adoption on a file server counts as a check. It covers
-	// the start of the run that has waited for it.
+	// adoptedFor is the least time for which an adoption on a file server counts as a check. It
+	// covers the start of the run that has waited for it.
 	adoptedFor = 10 * time.Second
 )
 

@@ -27,20 +27,21 @@ const (
 	surveyEvery = 5 * time.Second
 )
 
-// Outages finds the file servers that do not respond, and the submissions that need them. It is safe
-// for concurrent use.
+// Outages finds the file servers that do not respond, and the submissions that need them. It is
+// safe for concurrent use.
 type Outages struct {
 	*machine
 	resurvey signal
 
 	mu      sync.Mutex
 	servers map[string]*fileServer // by mount point
-	// blocked holds the mount for which a submission waits. suspected holds those entries that no path
-	// in the submission explains.
+	// blocked holds the mount for which a submission waits. suspected holds those entries that no
+	// path in the submission explains.
 	blocked, suspected map[uint64]string
 }
 
-// fileServer is the state of a mount. At most one request is outstanding, since each takes a thread.
+// fileServer is the state of a mount. At most one request is outstanding, since each takes a
+// thread.
 type fileServer struct {
 	askedAt  time.Time
 	answered chan struct{} // closed at the end of the last request

@@ -23,8 +23,8 @@ const (
 	scanWait = 500 * time.Millisecond
 	// keepScans is how long the result of a scan can be queried.
 	keepScans = 10 * time.Minute
-	// maxScans is the maximum number of running scans of one user on one machine. A loop of parallel
-	// submissions has one for each, but those of one directory take turns.
+	// maxScans is the maximum number of running scans of one user on one machine. A loop of
+	// parallel submissions has one for each, but those of one directory take turns.
 	maxScans = 64
 )
 

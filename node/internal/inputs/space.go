@@ -137,8 +137,8 @@ func (s *Space) shrink(ctx context.Context) error {
 	}
 }
 
-// makeRoom implements trees.Config.MakeRoom. Spare copies of run files yield first, then idle trees,
-// and then second copies. Nothing yields for a copy that would not fit anyway.
+// makeRoom implements trees.Config.MakeRoom. Spare copies of run files yield first, then idle
+// trees, and then second copies. Nothing yields for a copy that would not fit anyway.
 func (s *Space) makeRoom(ctx context.Context, tree trees.Summary, need int64) error {
 	if err := s.checkInodes(tree, need); err != nil {
 		return err
@@ -329,7 +329,8 @@ func (s *Space) evict(ctx context.Context, id trees.ID) error {
 	return s.cache.RemoveCopy(id)
 }
 
-// drop removes this machine from a tree's holders, which the state refuses for a copy that must stay.
+// drop removes this machine from a tree's holders, which the state refuses for a copy that must
+// stay.
 func (s *Space) drop(ctx context.Context, id trees.ID) error {
 	return s.report(ctx, &fsm.DropTree{Tree: id.String(), Node: s.self, Reason: fsm.DropEvicted})
 }

@@ -75,8 +75,8 @@ func (k *Inventory) others() []*fsm.Node {
 	return nodes
 }
 
-// elsewhere returns the first inventory that one of the machines sends. They are asked in order with
-// a head start each, so that one that is down does not delay a submission for long.
+// elsewhere returns the first inventory that one of the machines sends. They are asked in order
+// with a head start each, so that one that is down does not delay a submission for long.
 func (k *Inventory) elsewhere(ctx context.Context, nodes []*fsm.Node) *kitinfo.Inventory {
 	// The result is shared, so a client that gives up must not cut it short.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), askInventory)

@@ -6,9 +6,9 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// clock gives the time that decisions are compared with: the state's own time, moved on by this machine's monotonic clock.
-// The state's time may be ahead of all clocks for a while (see fsm.SetClock), and a back-off of seconds would last for years if it were compared
-// with them.
+// clock gives the time that decisions are compared with: the state's own time, moved on by this
+// machine's monotonic clock. The state's time may be ahead of all clocks for a while (see
+// fsm.SetClock), and a back-off of seconds would last for years if it were compared with them.
 type clock struct {
 	latest time.Time // the newest time seen in the state
 	seen   time.Time // when it was seen first; holds a monotonic reading

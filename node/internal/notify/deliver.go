@@ -50,8 +50,8 @@ func (c *deliverer) send(ctx context.Context, address string, v fsm.View, conten
 	return failure(c.sendEach(ctx, address, v, content, func(string) bool { return false }))
 }
 
-// sendEach delivers a notification to each receiver that is not skipped, regardless of how the others
-// fare.
+// sendEach delivers a notification to each receiver that is not skipped, regardless of how the
+// others fare.
 func (c *deliverer) sendEach(ctx context.Context, address string, v fsm.View, content Content, skip func(receiver string) bool) []outcome {
 	to, err := channel.Parse(address)
 	if err != nil {

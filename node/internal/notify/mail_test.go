@@ -78,8 +78,8 @@ func (s mailSession) Data(r io.Reader) error {
 	return errors.Join(err, readErr, s.note(m.Header.Get("Message-ID"), subject, strings.TrimSpace(string(body))))
 }
 
-// serveMail starts the only server that a deliverer can reach. It offers "plain", "starttls", "tls",
-// or STARTTLS with an "untrusted" certificate.
+// serveMail starts the only server that a deliverer can reach. It offers "plain", "starttls",
+// "tls", or STARTTLS with an "untrusted" certificate.
 func serveMail(t *testing.T, c *deliverer, offers string) *mailbox {
 	web := httptest.NewTLSServer(nil) // for its certificate, which names example.com
 	web.Close()

@@ -64,8 +64,8 @@ func failure(all []outcome) error {
 	return errors.New(strings.Join(texts, "; "))
 }
 
-// partialTries is how often a notification is tried that other receivers already have, because their
-// next one waits for it. The tries span 15 minutes, which outlasts greylisting.
+// partialTries is how often a notification is tried that other receivers already have, because
+// their next one waits for it. The tries span 15 minutes, which outlasts greylisting.
 const partialTries = 5
 
 // progress is what the leader remembers about a channel between tries. A new leader starts without

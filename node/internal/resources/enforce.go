@@ -16,8 +16,8 @@ type shmState struct {
 	unclaimed  int64     // the part of used that no running attempt is charged
 	scanned    int64     // used at the last scan for the attempts' files
 	nextScan   time.Time // limits the cost of scans
-	// cause is the latest shortage with a culprit, whose files may outlast it. It is zero once there
-	// is room again.
+	// cause is the latest shortage with a culprit, whose files may outlast it. It is zero once
+	// there is room again.
 	cause shortage.Shortage
 }
 

@@ -46,8 +46,9 @@ func (c *Charts) noteBackups(ctx context.Context, a *fsm.Attempt, x *observation
 	}
 }
 
-// noteReplacedBest records if an attempt has saved a best checkpoint although the best result of its
-// history is that of an earlier attempt. Programs do so that forget their best score when they resume.
+// noteReplacedBest records if an attempt has saved a best checkpoint although the best result of
+// its history is that of an earlier attempt. Programs do so that forget their best score when they
+// resume.
 func (c *Charts) noteReplacedBest(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened, r *fsm.Results) {
 	if r == nil || len(r.Rows) == 0 || a.Node != c.Self || continued(v, a) == nil || v.Version() < fsm.Version18 {
 		return

@@ -241,7 +241,8 @@ func (m *machine) report(e *fsm.Experiment, withValues bool) (r report) {
 }
 
 // A program that is killed at any line, up to three times, has the curves, the result and the best
-// checkpoint of its undisturbed run. If it is not deterministic, the checkpoint has what is claimed.
+// checkpoint of its undisturbed run. If it is not deterministic, the checkpoint has what is
+// claimed.
 func TestInterruptionsChangeNothing(t *testing.T) {
 	for seed := range uint64(*programCount) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -267,7 +268,8 @@ func TestInterruptionsChangeNothing(t *testing.T) {
 			if p.Rechecks == "loaded" { // with no training left, that evaluation passes for a final test
 				delete(got.Curves, "val_loss")
 			}
-			// One similar score cannot prove a start from the beginning, so the earlier one may stay.
+			// One similar score cannot prove a start from the beginning, so the earlier one may
+			// stay.
 			if hasOnlyScores := p.Counter == "rows" && p.Loss == "never" && !p.Hooks; hasOnlyScores && p.Noisy {
 				if strings.Count(got.Curves["val_acc"], " ") >= strings.Count(want.Curves["val_acc"], " ") {
 					want.Curves = got.Curves
@@ -276,7 +278,8 @@ func TestInterruptionsChangeNothing(t *testing.T) {
 			if p.Noisy {
 				want = report{Curves: want.Curves, Result: got.Result, Step: got.Step, BestHas: got.BestHas}
 			}
-			// If it is killed before it copies such a save to best.pt, only the hooks know its score.
+			// If it is killed before it copies such a save to best.pt, only the hooks know its
+			// score.
 			if p.SavesFirst && !p.Hooks && !got.claims {
 				want.BestHas = got.BestHas
 			}

@@ -13,8 +13,8 @@ import (
 )
 
 // commitReceived records the parameters that an attempt's program has received. What people type in
-// an interactive run is private, and the arguments with which an attempt resumes are not parameters.
-// The caller holds x.mu.
+// an interactive run is private, and the arguments with which an attempt resumes are not
+// parameters. The caller holds x.mu.
 func (c *Charts) commitReceived(ctx context.Context, v fsm.View, a *fsm.Attempt, x *observation) {
 	e := v.Experiment(a.Experiment)
 	s := v.Spec(e)

@@ -21,8 +21,8 @@ import (
 )
 
 // progressNow derives an attempt's progress from its output, or else from its metrics. Until an
-// attempt that continues another reports any, it has the other's, unless the other was lost with its
-// machine and so could not save how far it got.
+// attempt that continues another reports any, it has the other's, unless the other was lost with
+// its machine and so could not save how far it got.
 func (c *Charts) progressNow(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened) printed.Progress {
 	p, _ := c.progressOf(ctx, v, a, o)
 	return p

@@ -90,7 +90,8 @@ func (c *Charts) rereadOutdated(ctx context.Context, v fsm.View, readings map[fs
 			}
 			tag += fsm.FromCopies
 		}
-		// Without Again, a late entry cannot replace the final results of a run that has just ended.
+		// Without Again, a late entry cannot replace the final results of a run that has just
+		// ended.
 		if a.Node != batch.Node || a.Open() == batch.Again || isFull(batch) || time.Since(sent) > time.Second {
 			if err := c.tell(ctx, batch); err != nil {
 				return err

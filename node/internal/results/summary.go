@@ -32,8 +32,8 @@ func goalsOf(v fsm.View, e *fsm.Experiment) []curves.Goal {
 	return goals
 }
 
-// summary returns what lists show of a run, or nil for nothing. It also returns the goals whose rows
-// are worth storing: the given ones under the run's own names, and the guessed ones.
+// summary returns what lists show of a run, or nil for nothing. It also returns the goals whose
+// rows are worth storing: the given ones under the run's own names, and the guessed ones.
 func summary(all []api.MetricSeries, at printed.Progress, version int, goals []curves.Goal) (*fsm.Results, []curves.Goal) {
 	all = slices.DeleteFunc(slices.Clone(all), func(s api.MetricSeries) bool {
 		unmeasured := s.Diverged == nil && s.Gaps == s.Count

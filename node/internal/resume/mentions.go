@@ -36,7 +36,8 @@ func (s Search) mentions() (paths []string, isOutput map[string]bool) {
 		tries := 0
 		for _, m := range s.pathsIn(sources[i]) {
 			if _, isKnown := isOutput[m.Path]; !isKnown {
-				// Code has many fragments and other people's paths, which must not exhaust the limit.
+				// Code has many fragments and other people's paths, which must not exhaust the
+				// limit.
 				if tries++; tries > maxPerSource || len(paths) >= maxMentions || !fsutil.Lexists(s.expandHome(m.Path)) {
 					continue
 				}

@@ -40,7 +40,8 @@ func isOwnCheckpoint(f runs.File) bool {
 }
 
 func (f *Facts) foresee(t *training, known *fsm.Outlook, list func() []runs.File) *fsm.Outlook {
-	// The files outside the run directory cannot be listed, so their names are taken to be suitable.
+	// The files outside the run directory cannot be listed, so their names are taken to be
+	// suitable.
 	from := saved{path: "any", complete: slices.ContainsFunc(f.saves, func(s Fact) bool { return s.Optimizer && s.Weights })}
 	switch {
 	case known != nil && known.Adds != "":

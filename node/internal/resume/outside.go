@@ -81,8 +81,8 @@ func (c *Checkpoints) AtRisk(facts *Facts, r Risk) (copies Copies) {
 			continue
 		}
 		counts[f.Evidence]++
-		// A hint looks for the newest state in the attempt that has started over, so an earlier copy
-		// of that is not enough.
+		// A hint looks for the newest state in the attempt that has started over, so an earlier
+		// copy of that is not enough.
 		isState := facts.isNewestState(f, save)
 		if (isState && !isRoutine) || (!isState && !facts.hasBackup(f)) {
 			copies.Needed = append(copies.Needed, f)
@@ -187,7 +187,8 @@ func (c *Checkpoints) ownOutside(r Risk) []File {
 	return files
 }
 
-// isTorchSave reports whether torch.save has written a file. TorchScript adds its code and constants.
+// isTorchSave reports whether torch.save has written a file. TorchScript adds its code and
+// constants.
 func isTorchSave(f File) bool {
 	file, err := os.OpenFile(f.Real, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
@@ -204,8 +205,8 @@ func isTorchSave(f File) bool {
 	return has("data.pkl") && !has("constants.pkl")
 }
 
-// ShortName returns the last two elements of an outside file's path. The others, such as /data, must
-// not affect a guess.
+// ShortName returns the last two elements of an outside file's path. The others, such as /data,
+// must not affect a guess.
 func ShortName(name string) string {
 	return strings.TrimPrefix(path.Join(path.Base(path.Dir(name)), path.Base(name)), "/")
 }

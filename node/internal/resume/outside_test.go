@@ -15,8 +15,8 @@ import (
 )
 
 func TestAtRisk(t *testing.T) {
-	// A file is NAME:SPAN:KIND, oldest first. The hooks saw it saved with an optimizer (o), with only
-	// weights (w), or not at all (-). Span 0 precedes the run.
+	// A file is NAME:SPAN:KIND, oldest first. The hooks saw it saved with an optimizer (o), with
+	// only weights (w), or not at all (-). Span 0 precedes the run.
 	for _, c := range []struct{ files, crashed, paused, again string }{
 		{"best.pt:1:o last.pt:2:o", "best.pt last.pt", "best.pt", "last.pt"},
 		{"best_acc.pt:1:w best_f1.pt:2:w", "best_acc.pt best_f1.pt", "best_acc.pt best_f1.pt", ""},
@@ -71,7 +71,8 @@ func TestAtRisk(t *testing.T) {
 	}
 }
 
-// Before a start-over, every file is copied or named, and the limits hold for all attempts together.
+// Before a start-over, every file is copied or named, and the limits hold for all attempts
+// together.
 func TestAtRiskAccountsForEveryFile(t *testing.T) {
 	dir := t.TempDir()
 	files := map[string]string{"params.npz": "x", "features.npz": "x", "checkpoint-5/model.pt": "x"}

@@ -44,9 +44,9 @@ const (
 	// diskRetry is the delay before a blocked operation is retried, and the interval between checks
 	// for copies that arrived late.
 	diskRetry = time.Minute
-	// Running attempts are measured every measureEvery, or less often if that is slow, so that users
-	// can see whose files fill a disk. Growth of less than notableGrowth bytes is reported only
-	// every grownEvery, because each report is a log entry.
+	// Running attempts are measured every measureEvery, or less often if that is slow, so that
+	// users can see whose files fill a disk. Growth of less than notableGrowth bytes is reported
+	// only every grownEvery, because each report is a log entry.
 	measureEvery  = 30 * time.Second
 	grownEvery    = 10 * time.Minute
 	notableGrowth = 256 << 20

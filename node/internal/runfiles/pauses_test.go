@@ -11,8 +11,8 @@ import (
 )
 
 // playAttempts runs one attempt of an experiment per word, and returns their tokens. The letters
-// of a word are, in order: l lost files, r resumed, o started over, P paused, F failed, C completed.
-// A digit is the epoch that it reaches.
+// of a word are, in order: l lost files, r resumed, o started over, P paused, F failed, C
+// completed. A digit is the epoch that it reaches.
 func playAttempts(f *fixture.Replica, story string) (tokens []fsm.Token) {
 	spec := fsm.Spec{Project: "p", Command: []string{"train"}, Device: fsm.Device{Kind: fsm.DeviceCPU}, Retries: 9, Resumable: new(true)}
 	id, waiting := f.Must(&fsm.Submit{Spec: spec}).Experiments[0], f.Must(&fsm.Submit{Spec: spec}).Experiments[0]

@@ -16,8 +16,8 @@ type LoaderCounters struct {
 	Elapsed float64
 	// Restarting is the part of Waited in which workers were started or stopped.
 	Restarting float64
-	// Fetching is the time in which it produced batches. Of that, it used Computing of CPU time, and
-	// was runnable without a core for Queued.
+	// Fetching is the time in which it produced batches. Of that, it used Computing of CPU time,
+	// and was runnable without a core for Queued.
 	Fetching, Computing, Queued float64
 	// Cores is the number of cores that it may use.
 	Cores float64

@@ -12,8 +12,8 @@ import (
 const (
 	// windowSamples is the number of intervals over which waits are measured: 2 min by default.
 	windowSamples = 12
-	// A run gets advice if it waits for at least highWait of the time, and the utilization of its GPU
-	// is below lowUtilization. It keeps the advice within hysteresis of both.
+	// A run gets advice if it waits for at least highWait of the time, and the utilization of its
+	// GPU is below lowUtilization. It keeps the advice within hysteresis of both.
 	highWait       = 0.25
 	lowUtilization = 0.7
 	hysteresis     = 0.05
@@ -53,8 +53,8 @@ func (w *loaderWindow) observe(s loaderSample, utilization []float64) {
 	if worst.share == 0 || len(utilization) == 0 {
 		return
 	}
-	// A rank that waits for another keeps its GPU at 100%, so the least busy GPU counts. GPUs beyond
-	// the number of ranks may be unused.
+	// A rank that waits for another keeps its GPU at 100%, so the least busy GPU counts. GPUs
+	// beyond the number of ranks may be unused.
 	used := slices.Sorted(slices.Values(utilization))[max(0, len(utilization)-trainings)]
 	if used < lowUtilization+margin {
 		w.assessment = LoaderWait{Percent: percent(worst.share), Utilization: percent(used), Workers: worst.workers, Limit: w.limit(worst)}

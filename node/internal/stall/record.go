@@ -52,7 +52,8 @@ func (m *machine) load(token fsm.Token, name string, v any) error {
 	return nil
 }
 
-// store replaces a file of an attempt's records. It does not sync: no attempt survives a power loss.
+// store replaces a file of an attempt's records. It does not sync: no attempt survives a power
+// loss.
 func (m *machine) store(token fsm.Token, name string, v any) error {
 	data, err := json.Marshal(v)
 	if err != nil {

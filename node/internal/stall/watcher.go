@@ -24,8 +24,8 @@ type Options struct {
 	Runner  Runner
 	Peers   *peer.Client
 	RunsDir string
-	// Utilization returns the mean utilization of each GPU during a recent span, between 0 and 1. It
-	// omits those that report none.
+	// Utilization returns the mean utilization of each GPU during a recent span, between 0 and 1.
+	// It omits those that report none.
 	Utilization func(gpus []string, span time.Duration) []float64
 	// Floor is the shortest silence that counts as a stall; 0 means DefaultFloor.
 	Floor  time.Duration

@@ -118,7 +118,8 @@ func (c *Cluster) Status(context.Context) api.ClusterStatus {
 	return s
 }
 
-// advice says what leads out when the majority of the voters does not answer, and else what would take it away at once.
+// advice says what leads out when the majority of the voters does not answer, and else what would
+// take it away at once.
 func advice(v fsm.View, ids, voters, alive []string) []message.Message {
 	if silent := slices.DeleteFunc(slices.Clone(voters), func(name string) bool { return slices.Contains(alive, name) }); len(alive) <= len(voters)/2 && len(silent) > 0 {
 		return []message.Message{message.New("cluster.recover", "nodes", silent)}

@@ -23,8 +23,8 @@ import (
 	"github.com/deveronica/cvlab/ui/present"
 )
 
-// Machines answers how the nodes feel and why experiments wait. Health reports go to the leader, so the leader answers from what
-// it heard; the others ask it, and fall back to what gossip told them.
+// Machines answers how the nodes feel and why experiments wait. Health reports go to the leader, so
+// the leader answers from what it heard; the others ask it, and fall back to what gossip told them.
 type Machines struct {
 	Member healthSource
 	Peers  *peer.Client
@@ -40,12 +40,13 @@ type Machines struct {
 type healthSource interface {
 	peer.Leadership
 	State() *fsm.State
-	// Now is the cluster's time, whatever this machine's clock says; WrongClocks are the machines whose clock says something else.
+	// Now is the cluster's time, whatever this machine's clock says; WrongClocks are the machines
+	// whose clock says something else.
 	Now() time.Time
 	WrongClocks() map[string]cluster.WrongClock
 	// Health gives what each node said last.
 	Health() []membership.Health
-	// Follows says whether a node takes the leader's entries, Missing who is heard and does not.
+	// Follows reports whether a node takes the leader's entries, Missing who is heard and does not.
 	Follows(node string) bool
 	Unavailable() []cluster.Unavailable
 }

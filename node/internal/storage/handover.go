@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	// stuckAfter is how long a handover may make no progress before it says so. That covers the time
-	// in which other machines evict copies and measure their room.
+	// stuckAfter is how long a handover may make no progress before it says so. That covers the
+	// time in which other machines evict copies and measure their room.
 	stuckAfter = 10 * time.Second
 	// retryAfter is the pause between two requests from which the second is a new try, not a poll.
 	retryAfter = 2 * time.Second
@@ -273,8 +273,8 @@ func (s *Service) handOverInputs(ctx context.Context, x exposure, to map[string]
 }
 
 // handOverTree asks the machine with the most room to fetch a tree, unless one is at it or all have
-// failed. tried holds the pairs of tree and machine that were asked. It reports whether a copy is on
-// its way.
+// failed. tried holds the pairs of tree and machine that were asked. It reports whether a copy is
+// on its way.
 func (s *Service) handOverTree(ctx context.Context, id string, staying map[string]bool, tried map[[2]string]bool) bool {
 	t := s.view().Tree(id)
 	health := s.Health()

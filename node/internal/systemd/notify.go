@@ -16,14 +16,15 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/chans"
 )
 
-// Notifier tells systemd that the node is ready, and that it is alive, where systemd has asked to be told.
+// Notifier tells systemd that the node is ready, and that it is alive, where systemd has asked to
+// be told.
 type Notifier struct {
 	// Ready is closed once the node answers.
 	Ready <-chan struct{}
-	// Alive says whether the node still makes progress; only then systemd is told so.
+	// Alive reports whether the node still makes progress; only then systemd is told so.
 	Alive func(ctx context.Context) error
-	// Exiting says whether the process ends with the node. It goes on where the node joins another cluster, and systemd would kill a service that
-	// has said to stop and does not.
+	// Exiting reports whether the process ends with the node. It goes on where the node joins
+	// another cluster, and systemd would kill a service that has said to stop and does not.
 	Exiting func() bool
 	Logger  *slog.Logger
 }
@@ -55,11 +56,12 @@ func SetStatus(sentence string) {
 	_, _ = daemon.SdNotify(false, "STATUS="+strings.ReplaceAll(sentence, "\n", " "))
 }
 
-// joinLimit bounds how long a node that joins another cluster counts as alive before it is open again.
+// joinLimit bounds how long a node that joins another cluster counts as alive before it is open
+// again.
 const joinLimit = 3 * time.Minute
 
-// WhileJoining reports life until it is stopped: there is no node that could be asked, and systemd has waited for signs since the first one
-// was ready.
+// WhileJoining reports life until it is stopped: there is no node that could be asked, and systemd
+// has waited for signs since the first one was ready.
 func WhileJoining(ctx context.Context) (stop func()) {
 	interval, err := daemon.SdWatchdogEnabled(false)
 	if err != nil || interval <= 0 {
@@ -76,8 +78,8 @@ func WhileJoining(ctx context.Context) (stop func()) {
 	return func() { cancel(); signs.Wait() }
 }
 
-// watchdog reports life while the node is alive. When it is not, it stays silent and systemd starts the node anew; its
-// jobs go on meanwhile.
+// watchdog reports life while the node is alive. When it is not, it stays silent and systemd starts
+// the node anew; its jobs go on meanwhile.
 func (n *Notifier) watchdog(ctx context.Context, every time.Duration) {
 	for ctx.Err() == nil {
 		check, cancel := context.WithTimeout(ctx, every)

@@ -107,7 +107,8 @@ func (s *Set) Metrics(ctx context.Context, q curves.MetricsRequest) (all curves.
 	case len(q.Rows) > 0:
 		return all, nil
 	}
-	// Programs may ask for the names that releases gave the series, which are those of the whole run.
+	// Programs may ask for the names that releases gave the series, which are those of the whole
+	// run.
 	own := q
 	if own.Keys = filter(q.Keys, func(key string) bool { return !strings.HasPrefix(key, "#") }); len(own.Keys) > 0 {
 		if all, err = curves.ReadSeries(s.whole, own); err != nil {

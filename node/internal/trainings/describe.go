@@ -193,7 +193,8 @@ func (s *Set) tellApart(all []fsm.Training, program string, of *fsm.Spec, named 
 	return spec.Received{Program: program, Parameters: same}.Encode(of)
 }
 
-// described returns the first execution that knows most about the parameters. Later ones may resume.
+// described returns the first execution that knows most about the parameters. Later ones may
+// resume.
 func (t *Training) described() *execution {
 	parsed := slices.IndexFunc(t.executions, func(x *execution) bool { return x.Parsed })
 	split := slices.IndexFunc(t.executions, func(x *execution) bool { return x.pass > 0 })

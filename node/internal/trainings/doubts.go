@@ -131,8 +131,8 @@ func (x *execution) filesRepeat() bool {
 	return trainsAgain && validatesAgain && x.World < 2
 }
 
-// endsRepeatedly reports whether an output has several losses for one late epoch, and no others. That
-// is what remains of trainings that each draw one progress bar. printed may be nil.
+// endsRepeatedly reports whether an output has several losses for one late epoch, and no others.
+// That is what remains of trainings that each draw one progress bar. printed may be nil.
 func (r *Reader) endsRepeatedly(x *execution, printed *metrics.Run) bool {
 	mayLoad := x.Loaded || (!x.Stepped && r.status.Saved > 0)
 	mayResume := r.status.Number > 1 && mayLoad

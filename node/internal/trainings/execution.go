@@ -28,7 +28,8 @@ type execution struct {
 	key       string
 	reader    *Reader
 	written   []string // its Files, unless a parallel process has written them too
-	// pass counts from 1 if its process has several. label is what the program calls it, if anything.
+	// pass counts from 1 if its process has several. label is what the program calls it, if
+	// anything.
 	pass  int
 	label spec.Parameter
 	// authors is the result of commandsOf for its authors, if it lacks the hooks.
@@ -190,8 +191,9 @@ func (r *Reader) newExecution(p *process) *execution {
 	return x
 }
 
-// choose reads an execution from the first stream that has an evaluation, or else any value. The logs
-// that a program opens itself come last. isSole spares most runs a second reading of their files.
+// choose reads an execution from the first stream that has an evaluation, or else any value. The
+// logs that a program opens itself come last. isSole spares most runs a second reading of their
+// files.
 func (r *Reader) choose(ctx context.Context, x *execution, streams, logs []metrics.Section, isSole bool) {
 	// What was read from a file before it went may lack the last values.
 	streams = filter(streams, func(s metrics.Section) bool { return !r.isGone(ctx, s.File) })

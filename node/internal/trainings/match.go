@@ -119,7 +119,8 @@ func (a *Attempt) editsConfig(x *execution) bool {
 // resumeKey matches the parameters that a script changes when it continues from a checkpoint.
 var resumeKey = pattern(`(?i)resum|restor|continu|^start_|^(?:n_?|num_|max_)?(?:epochs|steps)$|^(?:ckpt|checkpoint)(?:_?path)?$`)
 
-// differences returns the roles of the parameters in which two executions differ, apart from resuming.
+// differences returns the roles of the parameters in which two executions differ, apart from
+// resuming.
 func differences(a, b *execution) (roles []string) {
 	for _, k := range tableOf([][]spec.Parameter{a.Values, b.Values}).Keys() {
 		hasKey := func(p spec.Parameter) bool { return p.Key == k.Key }

@@ -10,9 +10,9 @@ import (
 	"github.com/deveronica/cvlab/ui/curves"
 )
 
-// Average sets the metrics of a run from those of its trainings, which Describe has listed. They are
-// the means of the trainings that have the goal, in the last stage that has any, if these differ only
-// in their seeds. goals may be empty.
+// Average sets the metrics of a run from those of its trainings, which Describe has listed. They
+// are the means of the trainings that have the goal, in the last stage that has any, if these
+// differ only in their seeds. goals may be empty.
 func (s *Set) Average(r *fsm.Results, goals []curves.Goal) {
 	r.Metrics, r.Rows = nil, nil
 	list := s.holders(r, goals)
@@ -46,8 +46,8 @@ func areRepetitions(list []*fsm.Training) bool {
 	return !slices.ContainsFunc(analysis.NewTable(trials).Keys(), isSetting)
 }
 
-// lastStage omits the trainings of earlier stages: by their parameters, or because another one of the
-// list has loaded what they saved.
+// lastStage omits the trainings of earlier stages: by their parameters, or because another one of
+// the list has loaded what they saved.
 func (s *Set) lastStage(r *fsm.Results, list []*fsm.Training) []*fsm.Training {
 	processes := map[*fsm.Training]*process{}
 	for i, t := range s.List {

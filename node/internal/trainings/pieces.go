@@ -44,8 +44,8 @@ func (x *execution) mayEndEarly() bool {
 	return x.state.Unfinished() || (x.activity() == silent && len(x.reader.processes.besideFailures()) > 0)
 }
 
-// printedBy returns a Run that has read only the output of an execution, or nil. Beside metrics files,
-// that waits for its end and for a sign of passes, unless the caller expects them.
+// printedBy returns a Run that has read only the output of an execution, or nil. Beside metrics
+// files, that waits for its end and for a sign of passes, unless the caller expects them.
 func (r *Reader) printedBy(ctx context.Context, x *execution, expectsPasses bool) *metrics.Run {
 	s := x.selection
 	switch {

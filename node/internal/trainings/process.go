@@ -223,8 +223,8 @@ func (l *processList) ancestors(p *process) (list []*process) {
 	return list
 }
 
-// leaders returns copies of the processes that may be trainings, each with the files of its helpers.
-// Launchers, further ranks and the filters of pipelines are none.
+// leaders returns copies of the processes that may be trainings, each with the files of its
+// helpers. Launchers, further ranks and the filters of pipelines are none.
 func (l *processList) leaders() (list []*process) {
 	launches := map[*process]bool{}
 	filters := map[string]bool{}
@@ -260,8 +260,8 @@ func (l *processList) leaders() (list []*process) {
 	return list
 }
 
-// cause returns the error behind a failure. A launcher only reports that one of its ranks has failed,
-// and kills the others.
+// cause returns the error behind a failure. A launcher only reports that one of its ranks has
+// failed, and kills the others.
 func (l *processList) cause(p *process) string {
 	first := p
 	for _, o := range l.all {

@@ -231,8 +231,8 @@ func soleOutput(all []*execution) metrics.Section {
 	return list[0].selection.Output
 }
 
-// logsOf returns the fields Logs and Errors of an Attempt. It keeps the logs that it is given, since
-// users may be following them.
+// logsOf returns the fields Logs and Errors of an Attempt. It keeps the logs that it is given,
+// since users may be following them.
 func logsOf(all []*execution, logs []string) (_ []string, errors string) {
 	for i, x := range all {
 		if x.state != fsm.TrainingFinished && x.Stderr != "" {

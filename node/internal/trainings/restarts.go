@@ -9,8 +9,8 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs/metrics"
 )
 
-// This file is a quick test for passes. Parsing a long output takes seconds, which would delay the end
-// of every run that has metrics files.
+// This file is a quick test for passes. Parsing a long output takes seconds, which would delay the
+// end of every run that has metrics files.
 
 // Limits of a search through an output, in bytes.
 const (

@@ -183,8 +183,8 @@ func (p *process) disturbs(o *process) bool {
 	return isSibling || p.activity() >= min(o.activity(), countsEpochs)
 }
 
-// outputsOf returns the parts of files that have the output of a process, and then those of the logs
-// that it has opened itself or that are among its files, as after "mv train.log seed1.log".
+// outputsOf returns the parts of files that have the output of a process, and then those of the
+// logs that it has opened itself or that are among its files, as after "mv train.log seed1.log".
 func (l *layout) outputsOf(p *process, files map[string]metrics.Section) (streams, logs []metrics.Section, mixed bool) {
 	for _, stream := range p.Streams {
 		s, isMixed := l.sectionOf(p, stream.File)
@@ -258,7 +258,8 @@ func (l *layout) selectionOf(p *process, found []runs.File) metrics.Selection {
 		if !l.claimed[f.Path] && isAlone && x.Covers(metrics.Seconds(f.Modified)) && f.Path != metrics.SystemFile {
 			s = metrics.Section{File: f.Path, To: metrics.NoEnd}
 		}
-		// The others have lost their version of the file, so all are read from what they have printed.
+		// The others have lost their version of the file, so all are read from what they have
+		// printed.
 		replacesSibling := func(w writer) bool {
 			return w.Began < p.Began && w.Program == p.Program && w.Scores && w.from >= s.From
 		}

@@ -16,7 +16,8 @@ import (
 
 // Training is one training, over all attempts.
 type Training struct {
-	// Run has its history, or is nil if it has no values. With one training, it reads the whole run.
+	// Run has its history, or is nil if it has no values. With one training, it reads the whole
+	// run.
 	Run *metrics.Run
 	// Tests are the programs that have only evaluated it.
 	Tests []*Training
@@ -66,7 +67,8 @@ func (t *Training) extend(x *execution, a *Attempt) {
 	}
 }
 
-// epochsLeft returns how many of its announced epochs a training has not begun, if it has announced any.
+// epochsLeft returns how many of its announced epochs a training has not begun, if it has announced
+// any.
 func (t *Training) epochsLeft() (left float64, known bool) {
 	for _, x := range slices.Backward(t.executions) {
 		if !x.hasValues {

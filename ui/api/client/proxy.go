@@ -10,8 +10,9 @@ import (
 	"sync/atomic"
 )
 
-// withProxy returns a transport that uses the proxy for a server, if there is one, only once a direct
-// connection has failed. Labs set a proxy for the internet, and it often cannot reach their machines.
+// withProxy returns a transport that uses the proxy for a server, if there is one, only once a
+// direct connection has failed. Labs set a proxy for the internet, and it often cannot reach their
+// machines.
 func withProxy(direct *http.Transport, server *url.URL, proxyFor func(*http.Request) (*url.URL, error)) http.RoundTripper {
 	proxy, err := proxyFor(&http.Request{URL: server})
 	if proxy == nil || err != nil {
@@ -36,7 +37,8 @@ func (t *proxyFallback) RoundTrip(r *http.Request) (*http.Response, error) {
 		if !ok || dial.Op != "dial" || context.Cause(r.Context()) != nil {
 			return res, err
 		}
-		// Nothing was sent, but the body is closed. Without a new one, the next request uses the proxy.
+		// Nothing was sent, but the body is closed. Without a new one, the next request uses the
+		// proxy.
 		t.useProxy.Store(true)
 		if r.Body != nil && r.Body != http.NoBody {
 			if r.GetBody == nil {

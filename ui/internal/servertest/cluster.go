@@ -1,4 +1,5 @@
-// Package servertest fakes the backend of the API server, for its own tests and those of the web UI.
+// Package servertest fakes the backend of the API server, for its own tests and those of the web
+// UI.
 package servertest
 
 import (

@@ -61,8 +61,8 @@ func (s *Users) CreateOwnToken(w http.ResponseWriter, r *http.Request) error {
 }
 
 // CreateOwnLink creates a one-time code that signs a browser in as the caller. The code and its
-// session derive from the caller's token. A browser session is refused, because it may have no token
-// that would limit them.
+// session derive from the caller's token. A browser session is refused, because it may have no
+// token that would limit them.
 func (s *Users) CreateOwnLink(w http.ResponseWriter, r *http.Request) error {
 	who := handler.CallerOf(r)
 	view := s.Cluster.State().View()

@@ -230,8 +230,8 @@ func (w *watcher) isQuiet(l *look) bool {
 	return !writing && w.unfinished(l, 0) == ""
 }
 
-// writeOf describes the last write to a file. Numbers count the saves, except in a name that the job
-// overwrites and in a new numbered directory, where they count the shards of one save.
+// writeOf describes the last write to a file. Numbers count the saves, except in a name that the
+// job overwrites and in a new numbered directory, where they count the shards of one save.
 func (w *watcher) writeOf(f file) write {
 	dir := path.Dir(f.Path)
 	_, overwritten := w.quiet.Entry(f.Path)

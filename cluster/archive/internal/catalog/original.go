@@ -62,8 +62,8 @@ func (h *Holdings) verified(ctx context.Context, f *Plain) (runs.Content, error)
 	key := damageKey(f.stamp, content)
 	chunks, err := h.chunksOf(content)
 	if err != nil {
-		// Without its list of chunks, a file is hashed whole. That also stores the list again, unless
-		// the disk is full.
+		// Without its list of chunks, a file is hashed whole. That also stores the list again,
+		// unless the disk is full.
 		if _, done := c.rehashed.Load(key); done || content.Size > maxVerified {
 			return f.Section, nil
 		}

@@ -19,8 +19,9 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 )
 
-// A tail is the copy of a file that is still growing: a plain file that is appended to. When the run has ended its content is stored like
-// any other's. The first bytes are the file's path, since a path may be longer than a name can be.
+// A tail is the copy of a file that is still growing: a plain file that is appended to. When the
+// run has ended its content is stored like any other's. The first bytes are the file's path, since
+// a path may be longer than a name can be.
 func (c *Catalog) tailPath(run runs.Ref, path string) string {
 	d := store.Sum([]byte(path))
 	return filepath.Join(c.tailsDir(run), d.String()[:32])
@@ -82,7 +83,8 @@ func (c *Catalog) EachTail(run runs.Ref, each func(*Tail) error) error {
 	return nil
 }
 
-// AppendTail writes bytes into the copy of a growing file. At 0 it begins anew; readers see the old one or the new one.
+// AppendTail writes bytes into the copy of a growing file. At 0 it begins anew; readers see the old
+// one or the new one.
 func (c *Catalog) AppendTail(run runs.Ref, path string, at int64, data []byte) error {
 	name := c.tailPath(run, path)
 	if at == 0 {
@@ -133,7 +135,8 @@ func (c *Catalog) TailMarks(run runs.Ref) (map[string]snapshot.Mark, error) {
 	return marks, err
 }
 
-// StoreTails cuts and stores the tails of a run that has ended, so that its own machine need not send them again, and gives their entries.
+// StoreTails cuts and stores the tails of a run that has ended, so that its own machine need not
+// send them again, and gives their entries.
 func (c *Catalog) StoreTails(ctx context.Context, run runs.Ref, pins *store.Pins) ([]store.Entry, error) {
 	var entries []store.Entry
 	err := c.EachTail(run, func(t *Tail) error {

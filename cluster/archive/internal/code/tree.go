@@ -102,7 +102,7 @@ func (ts *Trees) Save(ctx context.Context, tree iter.Seq2[TreeFile, error]) (sto
 	return ts.keepTree(data)
 }
 
-// linkStays says whether a link points into its own tree.
+// linkStays reports whether a link points into its own tree.
 func linkStays(f TreeFile) bool {
 	return !path.IsAbs(f.Link) && filepath.IsLocal(path.Join(path.Dir(f.Path), f.Link)) && len(f.Link) <= store.MaxPath && !strings.ContainsRune(f.Link, 0)
 }
@@ -177,7 +177,8 @@ func (ts *Trees) tree(ctx context.Context, d store.Digest) ([]store.Entry, error
 	return store.DecodeListing(data)
 }
 
-// ReadTree reads the listing of a tree that is here. A damaged one is put aside, as if it were not here.
+// ReadTree reads the listing of a tree that is here. A damaged one is put aside, as if it were not
+// here.
 func (ts *Trees) ReadTree(d store.Digest) ([]byte, error) {
 	name := ts.treePath(d)
 	data, err := os.ReadFile(name)

@@ -63,7 +63,8 @@ type disk struct {
 	corrupted markSet
 	// packRemoved is set until the archive has had time to notice.
 	packRemoved bool
-	// If volume is set, the archive is there and has a budget. crowded means that other files fill it.
+	// If volume is set, the archive is there and has a budget. crowded means that other files fill
+	// it.
 	volume  string
 	budget  *diskbudget.Budget
 	crowded bool

@@ -20,12 +20,13 @@ import (
 // Peer is another machine of the cluster.
 type Peer struct {
 	ID string
-	// Away says that it does not answer now, Unheard that nothing was heard of it yet since this machine was started.
+	// Away says that it does not answer now, Unheard that nothing was heard of it yet since this
+	// machine was started.
 	Away, Unheard bool
 }
 
-// Rank orders machines for a run or a tree, the same everywhere: by rendezvous hashing (Thaler and Ravishankar, 1998), so that a machine that
-// comes or goes moves only what it has or should have.
+// Rank orders machines for a run or a tree, the same everywhere: by rendezvous hashing (Thaler and
+// Ravishankar, 1998), so that a machine that comes or goes moves only what it has or should have.
 func Rank(key string, nodes []string) []string {
 	score := make(map[string]uint64, len(nodes))
 	for _, node := range nodes {
@@ -37,7 +38,8 @@ func Rank(key string, nodes []string) []string {
 	return ranked
 }
 
-// presence says who is there. A machine that is away for some minutes keeps its place; its files are not copied because of a restart.
+// presence says who is there. A machine that is away for some minutes keeps its place; its files
+// are not copied because of a restart.
 type presence struct {
 	self     string
 	peers    func() []Peer
@@ -47,13 +49,13 @@ type presence struct {
 	away map[string]time.Time
 }
 
-// answers says whether a machine is known to answer, or may do so.
+// answers reports whether a machine is known to answer, or may do so.
 func (p *presence) answers(node string) bool {
 	_, awake := p.now()
 	return slices.Contains(awake, node) || p.unheard(node)
 }
 
-// unheard says whether a machine may answer although it counts as away.
+// unheard reports whether a machine may answer although it counts as away.
 func (p *presence) unheard(node string) bool {
 	return slices.ContainsFunc(p.peers(), func(peer Peer) bool { return peer.ID == node && peer.Unheard })
 }
@@ -92,7 +94,8 @@ type Topology struct {
 	Pool     *Pool
 }
 
-// ErrDeleted is why nothing of a run is read or kept any more. The replicated state says so, and other machines may hear of it later.
+// ErrDeleted is why nothing of a run is read or kept any more. The replicated state says so, and
+// other machines may hear of it later.
 var ErrDeleted = fmt.Errorf("the files of this run were deleted: %w", fs.ErrNotExist)
 
 // Deleted reports whether the files of a run were deleted.
@@ -101,7 +104,8 @@ func (tp *Topology) Deleted(run runs.Ref) bool { return tp.Cluster != nil && tp.
 // ErrAway is why the own machine of a run was not asked.
 var ErrAway = errors.New("the machine that ran it is unreachable")
 
-// Places gives the machines to ask for a run, the best first: its own, which knows most, then those that should have copies, then all others.
+// Places gives the machines to ask for a run, the best first: its own, which knows most, then those
+// that should have copies, then all others.
 func (tp *Topology) Places(run runs.Ref) []string {
 	if tp.Cluster == nil {
 		return []string{tp.Self}
@@ -120,8 +124,8 @@ func (tp *Topology) Places(run runs.Ref) []string {
 	return places
 }
 
-// Ask puts a question about a run to one machine after the other until one has said enough. The error is what the run's own machine said: that
-// others have no copy says little.
+// Ask puts a question about a run to one machine after the other until one has said enough. The
+// error is what the run's own machine said: that others have no copy says little.
 func (tp *Topology) Ask(ctx context.Context, run runs.Ref, put func(node string) (enough bool, err error)) error {
 	if err := snapshot.CheckRun(run); err != nil {
 		return err
@@ -151,7 +155,8 @@ func (tp *Topology) Ask(ctx context.Context, run runs.Ref, put func(node string)
 			own = err
 		}
 	}
-	// The copies of a run may lack what it wrote while its machine's daemon was restarted. That machine may answer again, though it did not a moment ago.
+	// The copies of a run may lack what it wrote while its machine's daemon was restarted. That
+	// machine may answer again, though it did not a moment ago.
 	if errors.Is(own, ErrAway) && tp.Over(run) && tp.presence.answers(run.Node) {
 		if enough, err := put(run.Node); enough || err != nil {
 			own = err
@@ -163,12 +168,12 @@ func (tp *Topology) Ask(ctx context.Context, run runs.Ref, put func(node string)
 	return own
 }
 
-// Asked says whether a run's own machine is worth a question now.
+// Asked reports whether a run's own machine is worth a question now.
 func (tp *Topology) Asked(run runs.Ref) bool {
 	return run.Node == tp.Self || slices.Contains(tp.Places(run), run.Node)
 }
 
-// Over says whether a run has ended, as far as this machine knows.
+// Over reports whether a run has ended, as far as this machine knows.
 func (tp *Topology) Over(run runs.Ref) bool { return tp.Cluster != nil && tp.Cluster.Over(run) }
 
 // WithOther calls do for a tree on the other reachable machines until one succeeds, starting with

@@ -53,12 +53,13 @@ type Request struct {
 	Ask string   `json:"ask"`
 	Run runs.Ref `json:"run,omitzero"`
 
-	// Of a list: one page of it, as List has it. Machines of the first version know neither, and give the whole list.
+	// Of a list: one page of it, as List has it. Machines of the first version know neither, and
+	// give the whole list.
 	After string `json:"after,omitempty"`
 	Limit int    `json:"limit,omitempty"`
 
-	// Of a file: which part of it, in bytes; whether to wait for it; and the version of the file that was read so far, which machines of the first
-	// version do not know either.
+	// Of a file: which part of it, in bytes; whether to wait for it; and the version of the file
+	// that was read so far, which machines of the first version do not know either.
 	Path    string `json:"path,omitempty"`
 	From    int64  `json:"from,omitempty"`
 	Most    int    `json:"most,omitempty"`

@@ -99,8 +99,8 @@ func (rd *Reader) explain(ctx context.Context, run runs.Ref, path string, cause 
 	return fs.ErrNotExist
 }
 
-// isDefinitive reports whether a listing is that of a whole final copy, and the run's machine has left
-// the cluster. The other machines were then not asked, because they cannot know more.
+// isDefinitive reports whether a listing is that of a whole final copy, and the run's machine has
+// left the cluster. The other machines were then not asked, because they cannot know more.
 func (rd *Reader) isDefinitive(run runs.Ref, all Merged) bool {
 	if !all.Ended || all.Listing == nil || len(all.Listing.Absent) > 0 || run.Node == rd.Topo.Self || rd.Topo.Cluster == nil {
 		return false
@@ -112,8 +112,8 @@ func (rd *Reader) isDefinitive(run runs.Ref, all Merged) bool {
 const (
 	maxRead = 1 << 20
 	maxWait = 10 * time.Second
-	// lookForMore is how often a file is looked at that somebody waits for: a line of output appears within a blink, and a hundred followers
-	// cost two thousand looks a second.
+	// lookForMore is how often a file is looked at that somebody waits for: a line of output
+	// appears within a blink, and a hundred followers cost two thousand looks a second.
 	lookForMore = 50 * time.Millisecond
 	// lookForCopy is the same for copies, which grow four times a second at most.
 	lookForCopy = 500 * time.Millisecond
@@ -140,7 +140,8 @@ func (rd *Reader) Follow(ctx context.Context, run runs.Ref, path string, part ru
 	}
 }
 
-// part reads from a run's own machine, which waits for the file to grow, or else from the best copy.
+// part reads from a run's own machine, which waits for the file to grow, or else from the best
+// copy.
 func (rd *Reader) part(ctx context.Context, run runs.Ref, path string, part runs.Part, over bool) (Piece, error) {
 	if rd.Topo.Deleted(run) {
 		return Piece{}, peer.ErrDeleted

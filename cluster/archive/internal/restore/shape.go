@@ -18,8 +18,8 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
 )
 
-// createShape makes the directories and links of a shape. Links come after all files and directories, so
-// that nothing is written through one. A restored file takes precedence over both.
+// createShape makes the directories and links of a shape. Links come after all files and
+// directories, so that nothing is written through one. A restored file takes precedence over both.
 func createShape(root *os.Root, s snapshot.Shape) error {
 	taken := func(err error) bool { return errors.Is(err, fs.ErrExist) || errors.Is(err, unix.ENOTDIR) }
 	for name := range s.Dirs {

@@ -22,16 +22,17 @@ const (
 	maxInstalled = 1 << 20
 )
 
-// unrecorded matches what installers put into an environment without a record: its skeleton, caches,
-// and the code of a package whose record is not written yet.
+// unrecorded matches what installers put into an environment without a record: its skeleton,
+// caches, and the code of a package whose record is not written yet.
 var unrecorded = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^(pyvenv\.cfg|lib64|\.gitignore|\.lock|CACHEDIR\.TAG|_conda|conda-meta/.*` +
 		`|bin/((de)?[aA]ctivate(_this)?(\.\w+)?|(python|pypy|𝜋thon)[\d.t]*|pydoc\.bat)` +
 		`|lib(64)?/.*\.pyc|lib(64)?/[^/]+/site-packages/(_virtualenv\.pth|[^/]+\.virtualenv|.*\.(pyi?|so[\d.]*|h|hpp|cuh)))$`)
 })
 
-// environment is a venv or conda environment that a job has built in its run directory. Its files are
-// not results. They are known from the installers' records, so other files among them remain results.
+// environment is a venv or conda environment that a job has built in its run directory. Its files
+// are not results. They are known from the installers' records, so other files among them remain
+// results.
 type environment struct {
 	root      string
 	base      bool            // it is a conda installation, which has a package cache
@@ -122,7 +123,8 @@ func (es *environments) glob(dir string, patterns ...string) (found []string) {
 	return found
 }
 
-// owns reports whether a path belongs to an environment. An input never does: it would seem deleted.
+// owns reports whether a path belongs to an environment. An input never does: it would seem
+// deleted.
 func (es *environments) owns(name string) bool {
 	return es != nil && slices.ContainsFunc(es.found, func(e *environment) bool {
 		rest, ok := e.below(name)
@@ -136,8 +138,8 @@ func (es *environments) ownsDir(e *environment) bool {
 	return e.root != "." && !slices.Contains(es.inputs.Dirs, e.root)
 }
 
-// walk lists a run without its environments. The exception is one whose own directory holds progress.
-// A later attempt needs that directory, and would take it for a complete environment.
+// walk lists a run without its environments. The exception is one whose own directory holds
+// progress. A later attempt needs that directory, and would take it for a complete environment.
 func (es *environments) walk(ctx context.Context, n *notices) (*Tree, error) {
 	t, err := walk(ctx, es.dir, maxFiles, es, n, nil)
 	if err != nil {
@@ -182,7 +184,8 @@ func (es *environments) walk(ctx context.Context, n *notices) (*Tree, error) {
 	return t, nil
 }
 
-// isProgress tells a file that the job has saved in an environment from a stamp or a package's cache.
+// isProgress tells a file that the job has saved in an environment from a stamp or a package's
+// cache.
 func (es *environments) isProgress(e *environment, f File) bool {
 	rest, inside := e.below(f.Path)
 	if !inside || f.Stamp.size == 0 || path.Base(path.Dir(rest)) == "site-packages" { // such as easy-install.pth

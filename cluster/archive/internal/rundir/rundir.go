@@ -60,15 +60,16 @@ func (d *Dir) SyncParents(name string) error {
 	return nil
 }
 
-// Dir reads below a directory in which a job may put anything, at any moment. Nothing is opened but directories and regular files, and
-// what is open is what was looked at: no link is followed, no pipe waited for.
-// Its methods take and return paths in the form of runs.EscapePath.
-// It is not safe for concurrent use.
+// Dir reads below a directory in which a job may put anything, at any moment. Nothing is opened but
+// directories and regular files, and what is open is what was looked at: no link is followed, no
+// pipe waited for. Its methods take and return paths in the form of runs.EscapePath. It is not safe
+// for concurrent use.
 type Dir struct {
 	fd    int
 	path  string // for messages
 	owner uint32
-	// ours says that only cvlab writes there: then it has given the second names itself, to files that it had looked at.
+	// ours says that only cvlab writes there: then it has given the second names itself, to files
+	// that it had looked at.
 	ours   bool
 	layers func() layers // nil if ours
 	// parent is the directory in which statInOrder has looked last, or nil.
@@ -80,8 +81,8 @@ type openDir struct {
 	fd   int
 }
 
-// Open opens the run directory of an attempt; close it. It is found from the directory of all runs, so that a link in its place is not
-// followed. If there is none, the error wraps fs.ErrNotExist.
+// Open opens the run directory of an attempt; close it. It is found from the directory of all runs,
+// so that a link in its place is not followed. If there is none, the error wraps fs.ErrNotExist.
 func Open(runsDir string, run runs.Ref) (*Dir, error) {
 	return OpenBelow(runsDir, dirOf(run))
 }
@@ -132,7 +133,8 @@ func descendToRun(from int, dir, below string) (int, error) {
 	return -1, runs.ErrChanged
 }
 
-// descend opens a directory below another, one part of its clean name after the other. The kernel refuses a part that is a link.
+// descend opens a directory below another, one part of its clean name after the other. The kernel
+// refuses a part that is a link.
 func descend(from int, name string) (int, error) {
 	fd := from
 	for part := range strings.SplitSeq(name, "/") {
@@ -184,7 +186,8 @@ func inParentBelow(top int, name string, do func(dir int, base string) error) er
 	return errors.Join(do(dir, base), unix.Close(dir))
 }
 
-// Stat looks at what has the name, through directories only. What is neither a directory nor a file of the run is runs.ErrNotRegular.
+// Stat looks at what has the name, through directories only. What is neither a directory nor a file
+// of the run is runs.ErrNotRegular.
 func (d *Dir) Stat(name string) (fs.FileInfo, error) {
 	var info *fileInfo
 	err := d.inParent(name, func(dir int, base string) (err error) {
@@ -245,12 +248,14 @@ func (d *Dir) look(dir int, base string) (*fileInfo, error) {
 
 var errBorrowed = errors.New("it is a hard link to a file of another account")
 
-// borrowed knows a second name of somebody else's file: a job may link what it may not read, and we may be able to.
+// borrowed knows a second name of somebody else's file: a job may link what it may not read, and we
+// may be able to.
 func (d *Dir) borrowed(file *fileInfo) bool {
 	return !d.ours && file.stat.Nlink > 1 && file.stat.Uid != d.owner
 }
 
-// Open opens a file or directory for reading. What is opened is what was looked at, whatever is put in its place meanwhile.
+// Open opens a file or directory for reading. What is opened is what was looked at, whatever is put
+// in its place meanwhile.
 func (d *Dir) Open(name string) (f *os.File, info fs.FileInfo, err error) {
 	err = d.inParent(name, func(dir int, base string) error {
 		before, err := d.look(dir, base)
@@ -305,7 +310,8 @@ func statAt(dir int, name string) (*fileInfo, error) {
 	}}, nil
 }
 
-// fileInfo implements fs.FileInfo for statAt. Package os makes one only from a path or an open file.
+// fileInfo implements fs.FileInfo for statAt. Package os makes one only from a path or an open
+// file.
 type fileInfo struct {
 	name string
 	stat syscall.Stat_t
@@ -333,7 +339,8 @@ func (f *fileInfo) Mode() fs.FileMode {
 	return rights | fs.ModeIrregular
 }
 
-// is says whether both are the same file. A pipe may have got the number of a file that was just removed.
+// is reports whether both are the same file. A pipe may have got the number of a file that was just
+// removed.
 func (f *fileInfo) is(other fs.FileInfo) bool {
 	s, ok := other.Sys().(*syscall.Stat_t)
 	return ok && s.Dev == f.stat.Dev && s.Ino == f.stat.Ino && s.Mode&unix.S_IFMT == f.stat.Mode&unix.S_IFMT

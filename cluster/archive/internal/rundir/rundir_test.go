@@ -21,7 +21,8 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// A job may give a second name to a file that it may not read, and cvlab may be able to read it. Its own second names are its own.
+// A job may give a second name to a file that it may not read, and cvlab may be able to read it.
+// Its own second names are its own.
 func TestHardLinksToOthersFiles(t *testing.T) {
 	needs.Root(t)
 	all := t.TempDir()
@@ -55,7 +56,8 @@ func TestHardLinksToOthersFiles(t *testing.T) {
 	f.Close()
 }
 
-// The token of a run's program is for that program only: it is neither listed, nor read, nor copied.
+// The token of a run's program is for that program only: it is neither listed, nor read, nor
+// copied.
 func TestTheTokenOfARunStaysWithIt(t *testing.T) {
 	all := t.TempDir()
 	dir := filepath.Join(all, "7", "1")

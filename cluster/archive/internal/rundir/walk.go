@@ -23,13 +23,14 @@ const (
 // ErrEnough ends a walk that has gone far enough.
 var ErrEnough = errors.New("there are too many files")
 
-// Walker goes through the files at and below a name in the order of the parts of their paths. A run may leave a million files in one directory, so no
-// more names are held than are needed next.
+// Walker goes through the files at and below a name in the order of the parts of their paths. A run
+// may leave a million files in one directory, so no more names are held than are needed next.
 type Walker struct {
 	Dir *Dir
 	// Batch is how many names of a directory are wanted at once.
 	Batch int
-	// Visit is called for each file, and with why for everything else, which is passed over. Its error ends the walk.
+	// Visit is called for each file, and with why for everything else, which is passed over. Its
+	// error ends the walk.
 	Visit func(name string, info fs.FileInfo, why error) error
 	// enter, if not nil, is called for each directory, and reports whether to look into it.
 	enter func(name string, info fs.FileInfo) bool
@@ -78,7 +79,8 @@ func (w *Walker) Walk(ctx context.Context, dir string, from []string, depth int)
 	}
 }
 
-// look takes one entry. A file that was seen before is not visited again; a directory is looked through again.
+// look takes one entry. A file that was seen before is not visited again; a directory is looked
+// through again.
 func (w *Walker) look(ctx context.Context, name string, below []string, seen bool, depth int) error {
 	if w.built.owns(name) {
 		return nil

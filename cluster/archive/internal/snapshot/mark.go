@@ -8,8 +8,9 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 )
 
-// Mark tells whether a growing file is still the one that was copied: its size then, and a digest of its first 4 KiB and the last 32 KiB
-// before that size. A file that is written anew under the same name, as cvlab-kit does with its CSV, differs in one of them.
+// Mark tells whether a growing file is still the one that was copied: its size then, and a digest
+// of its first 4 KiB and the last 32 KiB before that size. A file that is written anew under the
+// same name, as cvlab-kit does with its CSV, differs in one of them.
 type Mark struct {
 	Size   int64        `json:"size"`
 	Digest store.Digest `json:"digest"`

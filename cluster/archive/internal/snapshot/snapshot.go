@@ -57,8 +57,8 @@ type Snapshot struct {
 type Shape struct {
 	Links map[string]string  `json:"links,omitempty"` // targets as the job wrote them
 	Dirs  map[string]DirInfo `json:"dirs,omitempty"`
-	// Environments has the directories of the Python environments whose files were left out. The value
-	// is true if the rest of the directory must not be restored either.
+	// Environments has the directories of the Python environments whose files were left out. The
+	// value is true if the rest of the directory must not be restored either.
 	Environments map[string]bool `json:"environments,omitempty"`
 	// Layers describes the layers over the job's datasets. runs.LayersFile takes precedence.
 	Layers runs.Layers `json:"layers,omitempty"`

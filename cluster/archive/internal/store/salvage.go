@@ -1,6 +1,7 @@
 package store
 
-// salvage gives a pack whose table is damaged or cut off a new one, of the chunks that are whole. The others are forgotten, so that they can come again.
+// salvage gives a pack whose table is damaged or cut off a new one, of the chunks that are whole.
+// The others are forgotten, so that they can come again.
 func (s *Store) salvage(n uint32) error {
 	s.pruning.Lock()
 	defer s.pruning.Unlock()

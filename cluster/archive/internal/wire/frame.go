@@ -17,7 +17,8 @@ import (
 // Stall is how long a peer may be silent in the middle of a frame; its disk may be busy.
 const Stall = 30 * time.Second
 
-// Kind is the type of a frame. A frame is its kind (u8), its payload's length (u32) and the payload.
+// Kind is the type of a frame. A frame is its kind (u8), its payload's length (u32) and the
+// payload.
 type Kind byte
 
 // Conn sends and receives frames. One goroutine may write while another reads.

@@ -43,7 +43,7 @@ func NewReader(name string) Reader {
 	return nil
 }
 
-// usual says whether a program may give this name, without its ending, to a file of metrics.
+// usual reports whether a program may give this name, without its ending, to a file of metrics.
 func usual(stem string) bool {
 	if strings.HasSuffix(stem, "_results") { // predictions, or the last line of a log once more
 		return false
@@ -110,7 +110,7 @@ func (r *textReader) Told() Findings {
 // CheckpointDir is CVLAB_CKPT_DIR below the run directory.
 const CheckpointDir = "checkpoints"
 
-// Holds says whether a run's file, by its path with slashes, is one that metrics are read from.
+// Holds reports whether a run's file, by its path with slashes, is one that metrics are read from.
 func Holds(name string) bool {
 	if store := mlflow.Owner(name); store != "" { // only the place of the store matters
 		return Holds(path.Join(store, "metrics.csv"))
@@ -129,7 +129,8 @@ func Skipped(name string) bool {
 	return strings.HasPrefix(name, ".") || slices.Contains([]string{"data", "resume", "node_modules", "site-packages", "conda-meta", "__pycache__"}, name)
 }
 
-// MostLikely gives those of a run's files that are read, and says how many more there are than may be.
+// MostLikely gives those of a run's files that are read, and says how many more there are than may
+// be.
 func MostLikely(files []runs.File) (found []string, left int) {
 	var state runs.File // the newest trainer_state.json, which each checkpoint of Hugging Face has
 	for _, f := range files {
@@ -153,7 +154,8 @@ func MostLikely(files []runs.File) (found []string, left int) {
 	return found, left
 }
 
-// likely puts the files first that are certainly metrics, since a program may write a table for each image.
+// likely puts the files first that are certainly metrics, since a program may write a table for
+// each image.
 func likely(name string) int {
 	base := strings.ToLower(path.Base(name))
 	if ext := path.Ext(base); ext == ".csv" && !usual(strings.TrimSuffix(base, ext)) {
@@ -162,9 +164,10 @@ func likely(name string) int {
 	return 0
 }
 
-// Choose gives the keys of the series that a list of runs shows, at most n: results of validation and test first, then of training,
-// then what else there is; among equals the shorter name, since "acc" says more than "layer3.weight.grad.norm". What only counts,
-// such as times and learning rates, comes last. The order is that of the keys.
+// Choose gives the keys of the series that a list of runs shows, at most n: results of validation
+// and test first, then of training, then what else there is; among equals the shorter name, since
+// "acc" says more than "layer3.weight.grad.norm". What only counts, such as times and learning
+// rates, comes last. The order is that of the keys.
 func Choose(keys []string, n int) []string {
 	chosen := slices.SortedFunc(slices.Values(keys), func(a, b string) int {
 		return cmp.Or(cmp.Compare(Worth(a), Worth(b)), cmp.Compare(len(a), len(b)), cmp.Compare(a, b))

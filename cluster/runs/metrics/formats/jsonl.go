@@ -14,11 +14,12 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// jsonReader reads one object a line: numbers are values, objects in it are joined with a slash, the rest is left out. A file that is
-// one value over several lines is read by its shape.
+// jsonReader reads one object a line: numbers are values, objects in it are joined with a slash,
+// the rest is left out. A file that is one value over several lines is read by its shape.
 type jsonReader struct {
 	lineReader
-	// strict is for files that may also be settings: without a step they are curves only if all their names are results.
+	// strict is for files that may also be settings: without a step they are curves only if all
+	// their names are results.
 	strict bool
 
 	odd int // rows without a step before the first with one
@@ -89,7 +90,8 @@ func (r *jsonReader) object(object map[string]any, sink Sink) {
 	n.Emit(sink)
 }
 
-// textOrWord matches the texts of JSON, and the numbers that Python writes although JSON has no word for them.
+// textOrWord matches the texts of JSON, and the numbers that Python writes although JSON has no
+// word for them.
 var textOrWord = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`"(?:[^"\\]|\\.)*"|NaN|-?Infinity`) })
 
 func quoteWords(line []byte) []byte {
@@ -104,7 +106,8 @@ func quoteWords(line []byte) []byte {
 // maxDepth is how deep objects may lie in each other.
 const maxDepth = 8
 
-// object adds decoded JSON to the current record. The names of nested objects are joined by slashes.
+// object adds decoded JSON to the current record. The names of nested objects are joined by
+// slashes.
 func (n *Normalizer) object(prefix string, object map[string]any, depth int) {
 	for _, k := range slices.Sorted(maps.Keys(object)) { // so that MaxKeys always admits the same keys
 		switch v := object[k].(type) {

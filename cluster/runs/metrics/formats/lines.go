@@ -11,8 +11,8 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// lines cuts what comes in pieces into whole lines. A line without its end waits for the rest; one that grows past maxLine
-// is dropped whole.
+// lines cuts what comes in pieces into whole lines. A line without its end waits for the rest; one
+// that grows past maxLine is dropped whole.
 type lines struct {
 	rest     []byte
 	skipping bool
@@ -67,8 +67,9 @@ func (l *lines) keep(data []byte) {
 	l.rest = append(l.rest, data...)
 }
 
-// textLines gives the lines of a text file as UTF-8, in which encoding it may have been saved: its first bytes tell UTF-16, with a
-// byte-order mark or without; a line that is no UTF-8 is of an older code page.
+// textLines gives the lines of a text file as UTF-8, in which encoding it may have been saved: its
+// first bytes tell UTF-16, with a byte-order mark or without; a line that is no UTF-8 is of an
+// older code page.
 type textLines struct {
 	lines lines
 	start []byte // the first bytes, until there are enough to tell
@@ -145,7 +146,8 @@ func (t *textLines) line(line []byte, each func(line []byte)) {
 	}
 }
 
-// Legible gives text as UTF-8: what is none is Korean (CP949) if that makes only Hangul of it, else Western (Windows-1252).
+// Legible gives text as UTF-8: what is none is Korean (CP949) if that makes only Hangul of it, else
+// Western (Windows-1252).
 func Legible(text []byte) []byte {
 	if utf8.Valid(text) {
 		return text

@@ -44,7 +44,8 @@ type Findings struct {
 	Forms []string
 	// Mistaken has the further forms that were recognized too late. The output must be read again.
 	Mistaken []string
-	// Placed is set if an output has mentioned a position, from which on more of its lines are read.
+	// Placed is set if an output has mentioned a position, from which on more of its lines are
+	// read.
 	Placed bool
 	// OnlyEvaluates is set if an output has results, and mentions an epoch without training.
 	OnlyEvaluates bool
@@ -91,8 +92,8 @@ type Kind int
 const (
 	// KindCurves is a file with a step column, or with only known training metrics as columns.
 	KindCurves Kind = iota
-	// KindMaybe is a table without a step. It is a curve if it grows row by row, and a plain file if it
-	// was written in one go.
+	// KindMaybe is a table without a step. It is a curve if it grows row by row, and a plain file
+	// if it was written in one go.
 	KindMaybe
 	// KindThings is a table about images, samples or files.
 	KindThings

@@ -11,9 +11,9 @@ import (
 	wide "golang.org/x/text/width"
 )
 
-// ParseValue parses a number as programs write it: any spelling of nan and inf, True, tensor(0.9), 0,9,
-// 82.5%. If comma is set, a comma is always the decimal separator. Otherwise 1,234 is ambiguous and
-// is rejected.
+// ParseValue parses a number as programs write it: any spelling of nan and inf, True, tensor(0.9),
+// 0,9, 82.5%. If comma is set, a comma is always the decimal separator. Otherwise 1,234 is
+// ambiguous and is rejected.
 func ParseValue(cell []byte, comma bool) (float64, bool) {
 	text := bytes.TrimSpace(cell)
 	if len(text) == 0 {

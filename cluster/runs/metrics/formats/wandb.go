@@ -39,7 +39,8 @@ func newWandbHistory() wandbHistory {
 	}
 }
 
-// wandbNumbers adds the numbers in a JSON value to row. Nested keys are joined with dots, as in W&B.
+// wandbNumbers adds the numbers in a JSON value to row. Nested keys are joined with dots, as in
+// W&B.
 func wandbNumbers(row map[string]float64, name string, v any, depth int) {
 	switch v := v.(type) {
 	case float64:

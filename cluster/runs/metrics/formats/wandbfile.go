@@ -17,8 +17,9 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// A .wandb file is a LevelDB log with a file header and IEEE checksums. It consists of blocks, which
-// hold chunks, which are joined into records. A record is a wandb_internal.Record protocol buffer.
+// A .wandb file is a LevelDB log with a file header and IEEE checksums. It consists of blocks,
+// which hold chunks, which are joined into records. A record is a wandb_internal.Record protocol
+// buffer.
 const (
 	wandbMagic = ":W&B\xe1\xbe\x00"
 	wandbBlock = 32 << 10

@@ -104,8 +104,8 @@ const (
 	// skipSpeedup is how much faster than the first attempt a program must count for that to be a
 	// replay of its history rather than training.
 	skipSpeedup = 5
-	// enoughRepeated is how much repeated work proves a restart before half of it is repeated. It is
-	// less than the default slice, so that the verdict precedes the next pause.
+	// enoughRepeated is how much repeated work proves a restart before half of it is repeated. It
+	// is less than the default slice, so that the verdict precedes the next pause.
 	enoughRepeated = 20 * time.Minute
 )
 
@@ -149,8 +149,8 @@ func (p Past) slack() float64 {
 	return 0
 }
 
-// judge compares the course of an attempt that has run for elapsed with its past. It waits until the
-// attempt has passed the earlier ones, or has repeated much of their work. A program may repeat
+// judge compares the course of an attempt that has run for elapsed with its past. It waits until
+// the attempt has passed the earlier ones, or has repeated much of their work. A program may repeat
 // the epoch that it saved last, or count quickly through the work that it skips.
 func (p Past) judge(c Course, elapsed time.Duration) Continuation {
 	offset, ok := p.Skipped(c)

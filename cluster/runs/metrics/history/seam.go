@@ -181,7 +181,8 @@ func (j *joint) beforeNext(steps, epochs float64) int64 {
 	return j.Before.before(Point{Step: j.next.Step + steps, Epoch: j.next.Epoch + epochs})
 }
 
-// keptWith returns the number of the history's points that stay if lead abandons its own from a step.
+// keptWith returns the number of the history's points that stay if lead abandons its own from a
+// step.
 func (j *joint) keptWith(lead *joint, step float64) int64 {
 	if j.RowsBefore == "" && lead.Keep < lead.Before.Len && lead.Before.At(lead.Keep).Step == step {
 		return j.Before.notAfter(lead.Before.At(lead.Keep))
@@ -281,8 +282,8 @@ func (j *joint) isRepeatedOnce(saved extent, lead *joint) bool {
 	return j.Result && lead.hasNew() && !lead.restarts && j.After.At(1).Step >= lead.next.Step
 }
 
-// follows reports whether the steps of a series count the same thing as those of lead. goesOn is set
-// if the log has steps that continue.
+// follows reports whether the steps of a series count the same thing as those of lead. goesOn is
+// set if the log has steps that continue.
 func (j *joint) follows(lead *joint, goesOn bool) bool {
 	switch {
 	case j.Before.Len == 0:

@@ -103,8 +103,8 @@ func (s Seam) LacksBeginning(p Pair, all []Pair, start Start) bool {
 	return began > 0 && start.Saved-began > max(jitter, margin*start.meanInterval(p.After))
 }
 
-// HidesGap reports whether a series without a lasting counter ends a whole interval before the save.
-// Its last values were then probably still in a buffer, and its steps cannot show that.
+// HidesGap reports whether a series without a lasting counter ends a whole interval before the
+// save. Its last values were then probably still in a buffer, and its steps cannot show that.
 func (s Seam) HidesGap(p Pair, all []Pair, start Start) bool {
 	if s.Skip > 0 || s.Keep == 0 || s.Keep < p.Before.Len {
 		return false

@@ -6,9 +6,9 @@ import (
 	"slices"
 )
 
-// This file handles the values that an attempt prints before its first position. They either measure
-// the loaded weights, or belong to an epoch that the program names only when it is over. The text is
-// the same in both cases, so times decide.
+// This file handles the values that an attempt prints before its first position. They either
+// measure the loaded weights, or belong to an epoch that the program names only when it is over.
+// The text is the same in both cases, so times decide.
 
 // MaxStartup is how often a program evaluates before it trains.
 const MaxStartup = 2

@@ -14,8 +14,8 @@ type Scale struct {
 	Epochs bool
 }
 
-// ScaleOf returns the printed epochs, or else the epochs or steps of the densest result. took is how
-// long the history's attempts ran.
+// ScaleOf returns the printed epochs, or else the epochs or steps of the densest result. took is
+// how long the history's attempts ran.
 func ScaleOf(pairs []Pair, took time.Duration) Scale {
 	if i := slices.IndexFunc(pairs, func(p Pair) bool { return p.Named && p.Before.Len > 0 }); i >= 0 {
 		before := CourseOf(pairs[i].Before)
@@ -41,8 +41,9 @@ func ScaleOf(pairs []Pair, took time.Duration) Scale {
 	return s
 }
 
-// Confirm returns what the progress of an attempt proves after it has run for elapsed, and the scale
-// that shows it. bar is the scale of the output's progress bar, which counts if s leaves a doubt.
+// Confirm returns what the progress of an attempt proves after it has run for elapsed, and the
+// scale that shows it. bar is the scale of the output's progress bar, which counts if s leaves a
+// doubt.
 func Confirm(s, bar Scale, elapsed time.Duration) (Continuation, Scale) {
 	if found := s.judge(s.Now, elapsed); found != Undecided {
 		return found, s

@@ -8,8 +8,8 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs/metrics/formats"
 )
 
-// evaluation holds what the lines since the latest loss have reported at one position. The scores of
-// an evaluation often take several lines, of which only the first names the split.
+// evaluation holds what the lines since the latest loss have reported at one position. The scores
+// of an evaluation often take several lines, of which only the first names the split.
 type evaluation struct {
 	at     [3]uint64          // the position, as bits because its parts may be NaN
 	split  string             // of the latest result, if it was held out

@@ -13,8 +13,8 @@ type formerValue struct {
 }
 
 // formerReaders finds the former names of printed series. Names alone cannot tell them: whether
-// "loss.1" was G_loss or D_loss depends on their order in the line. It therefore scans the line that
-// starts a series again, as each earlier release did. All other lines cost nothing.
+// "loss.1" was G_loss or D_loss depends on their order in the line. It therefore scans the line
+// that starts a series again, as each earlier release did. All other lines cost nothing.
 type formerReaders struct {
 	names   []formats.FormerName
 	running map[string]bool // as in printedReader, for release 636ba69a

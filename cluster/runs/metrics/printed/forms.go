@@ -10,10 +10,11 @@ import (
 	"unicode"
 )
 
-// A line such as "Resuming from epoch 5" or "Loaded the backbone (epoch 90)" names an epoch, but not
-// the position of the training. Programs word it in any way, so this file goes by the forms of lines.
-// Before a later attempt trains, only those count in which the earlier attempts printed positions.
-// A first attempt has to guess. Either corrects itself if an ignored form goes on counting.
+// A line such as "Resuming from epoch 5" or "Loaded the backbone (epoch 90)" names an epoch, but
+// not the position of the training. Programs word it in any way, so this file goes by the forms of
+// lines. Before a later attempt trains, only those count in which the earlier attempts printed
+// positions. A first attempt has to guess. Either corrects itself if an ignored form goes on
+// counting.
 
 const (
 	// maxForms bounds the forms of an output, whose lines may contain random text.

@@ -58,7 +58,8 @@ func newPrintedReader() *printedReader {
 type Options struct {
 	Rules   []*Rule
 	Earlier Earlier
-	// OnEpoch, if not nil, receives each new epoch as a step, with the number of epochs as its value.
+	// OnEpoch, if not nil, receives each new epoch as a step, with the number of epochs as its
+	// value.
 	OnEpoch func(formats.Point)
 }
 

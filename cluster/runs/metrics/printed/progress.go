@@ -17,8 +17,8 @@ type Progress struct {
 	Speed Speed `json:"-"`
 }
 
-// Tracker follows the output of one attempt. What it has read once stays known: the line that names the epoch may lie far behind
-// hundreds of bars. The zero value has read nothing.
+// Tracker follows the output of one attempt. What it has read once stays known: the line that names
+// the epoch may lie far behind hundreds of bars. The zero value has read nothing.
 type Tracker struct {
 	rest  []byte // the last line, which may go on
 	holes bool   // some of the output was not read
@@ -41,8 +41,8 @@ type Tracker struct {
 // maxRest is how much of a line without an end is kept.
 const maxRest = 8 << 10
 
-// Read takes the next piece of output. skipped says that some of it before this piece was not read; epochs is what the config says, 0
-// if it does not.
+// Read takes the next piece of output. skipped says that some of it before this piece was not read;
+// epochs is what the config says, 0 if it does not.
 func (t *Tracker) Read(text []byte, skipped bool, epochs int) {
 	if skipped {
 		t.holes = true
@@ -179,7 +179,8 @@ func (t *Tracker) whole(bar counted) {
 	t.grow(bar.part())
 }
 
-// alone takes a bar of which nobody says what it counts: the longest one stands for the run, unless it begins anew.
+// alone takes a bar of which nobody says what it counts: the longest one stands for the run, unless
+// it begins anew.
 func (t *Tracker) alone(bar counted) {
 	switch {
 	case t.inside || bar.all < t.bar.all:

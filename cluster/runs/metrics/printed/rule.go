@@ -54,9 +54,9 @@ const (
 )
 
 var (
-	// ruleToken matches a wildcard, a placeholder, a word or another character. A name has no quotes,
-	// commas or "key: value", so the braces of dictionaries are ordinary characters. A placeholder
-	// may keep the format of an f-string.
+	// ruleToken matches a wildcard, a placeholder, a word or another character. A name has no
+	// quotes, commas or "key: value", so the braces of dictionaries are ordinary characters. A
+	// placeholder may keep the format of an f-string.
 	ruleToken = sync.OnceValue(func() *regexp.Regexp {
 		return regexp.MustCompile(`(\.{3,}|…|\{(?:\*|\.\.\.)\})` +
 			`|(\{ *(\d*[\pL_](?:[\pL\pN_/@.+()% -]|:0\.)*?)? *(?::[<>0-9,]*(?:\.\d+)?[defg%])?\})` +
@@ -162,9 +162,9 @@ func parseLinePattern(line string) (linePattern, error) {
 	return p, nil
 }
 
-// separator returns the pattern for what may stand between two tokens, whose adjacent bytes are last
-// and first. White space is optional unless it separates words or numbers, and "acc" matches neither
-// "val_acc" nor "acc5".
+// separator returns the pattern for what may stand between two tokens, whose adjacent bytes are
+// last and first. White space is optional unless it separates words or numbers, and "acc" matches
+// neither "val_acc" nor "acc5".
 func separator(previous, next tokenKind, spaced bool, last, first byte) string {
 	switch {
 	case previous == skipToken && next == numberToken:

@@ -33,13 +33,15 @@ type ruleCursor struct {
 	*Rule
 	next    int                // index of the line pattern that it waits for
 	earlier map[string]float64 // values from the lines before
-	// found is the latest match of that pattern in the current line, which a progress bar may redraw.
+	// found is the latest match of that pattern in the current line, which a progress bar may
+	// redraw.
 	found *RuleMatch
 	// restart holds the values of the first pattern, if it matches the current line instead.
 	restart map[string]float64
 }
 
-// NewRuleScanner returns a scanner that calls onLine for each line, with the matches that end in it.
+// NewRuleScanner returns a scanner that calls onLine for each line, with the matches that end in
+// it.
 func NewRuleScanner(rules []*Rule, onLine func(text []byte, matches []RuleMatch)) *RuleScanner {
 	s := &RuleScanner{onLine: onLine, words: lexicon{}}
 	for _, r := range rules {

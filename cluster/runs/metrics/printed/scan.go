@@ -32,7 +32,8 @@ type printedValue struct {
 	result  bool
 	loss    bool
 	special bool // its name has a word that is neither a result nor "mean" or the like
-	// label says what was evaluated, as in "[Set5] PSNR: 30". It is weak if only a colon follows it.
+	// label says what was evaluated, as in "[Set5] PSNR: 30". It is weak if only a colon follows
+	// it.
 	label string
 	weak  bool
 	// from and to are the offsets of the text after the name, which holds the number.

@@ -69,9 +69,9 @@ func (w Workload) Generate(lab Lab, seed uint64) Trace {
 	return trace
 }
 
-// Sample returns a trace with the real arrival times, run times and sizes of Philly's jobs. It keeps
-// as many randomly chosen jobs as make up the load, so Jobs and Sweeps do not apply. Jobs that
-// arrive together have the same user, and each time limit is twice the run time.
+// Sample returns a trace with the real arrival times, run times and sizes of Philly's jobs. It
+// keeps as many randomly chosen jobs as make up the load, so Jobs and Sweeps do not apply. Jobs
+// that arrive together have the same user, and each time limit is twice the run time.
 func (w Workload) Sample(lab Lab, seed uint64) Trace {
 	r := rand.New(rand.NewPCG(seed, 2))
 	var all Trace

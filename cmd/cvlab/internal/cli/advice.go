@@ -20,7 +20,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// Advice says how to go on after an error that does not say it itself, and where the manual says more; it begins with a new line.
+// Advice says how to go on after an error that does not say it itself, and where the manual says
+// more; it begins with a new line.
 func Advice(err error) string {
 	text := nextStep(err)
 	place := ""
@@ -57,8 +58,8 @@ func serverIn(err error) string {
 	return "URL"
 }
 
-// staleness remembers that an answer was the last known state of a cluster without a leader. People read it in the first line, scripts
-// in the exit code.
+// staleness remembers that an answer was the last known state of a cluster without a leader. People
+// read it in the first line, scripts in the exit code.
 type staleness struct {
 	out  io.Writer
 	mu   sync.Mutex
@@ -84,7 +85,8 @@ func staleLine(x api.Stale, now time.Time) string {
 	return message.New("start.stale", "time", at.Format(layout), "age", term.Duration(x.Age), "node", x.Node, "machines", x.WaitsFor).String()
 }
 
-// code is exitUnreachable where a command that went well, or found nothing, has only seen the last known state; else it is that of err.
+// code is exitUnreachable where a command that went well, or found nothing, has only seen the last
+// known state; else it is that of err.
 func (s *staleness) code(err error) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -17,7 +17,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api/client"
 )
 
-// Connect makes a client for the node that the flags, the environment, the settings or this machine name.
+// Connect makes a client for the node that the flags, the environment, the settings or this machine
+// name.
 func (env *Env) Connect() (*client.Client, error) {
 	o, err := env.ClientOptions()
 	if err != nil {
@@ -33,7 +34,8 @@ func (env *Env) Connect() (*client.Client, error) {
 	return c, nil
 }
 
-// ConnectAll makes a client that goes on with the other nodes when the asked one dies; for streams that last.
+// ConnectAll makes a client that goes on with the other nodes when the asked one dies; for streams
+// that last.
 func (env *Env) ConnectAll(ctx context.Context) (*client.Client, error) {
 	o, err := env.ClientOptions()
 	if err != nil {
@@ -101,8 +103,8 @@ func (env *Env) ClientOptions() (client.Options, error) {
 	return o, err
 }
 
-// serverURL finds the server, strongest first: flag, environment, settings, login, the node on this machine. A data
-// directory that somebody names means the node that runs on it.
+// serverURL finds the server, strongest first: flag, environment, settings, login, the node on this
+// machine. A data directory that somebody names means the node that runs on it.
 func (env *Env) serverURL(t target) (string, error) {
 	fromEnv := os.Getenv("CVLAB_SERVER_URL")
 	switch {
@@ -131,8 +133,8 @@ func (t target) running() (string, error) {
 	return t.here.HTTP, nil
 }
 
-// tokenFor finds the token. That of a node's directory and that of a login go to no other server than theirs, unless the
-// directory was named along with the server.
+// tokenFor finds the token. That of a node's directory and that of a login go to no other server
+// than theirs, unless the directory was named along with the server.
 func (env *Env) tokenFor(t target, server string, loggedIn bool) (string, error) {
 	if token, err := givenToken(); err != nil || (token != "" && mayHave(server, token)) {
 		return token, err
@@ -162,12 +164,13 @@ func givenToken() (string, error) {
 	return strings.TrimSpace(string(text)), nil
 }
 
-// mayHave keeps the token of an experiment from servers other than its own, of which a person may have a login.
+// mayHave keeps the token of an experiment from servers other than its own, of which a person may
+// have a login.
 func mayHave(server, token string) bool {
 	return !strings.HasPrefix(token, api.AttemptTokenPrefix) || sameServer(server, os.Getenv("CVLAB_SERVER_URL"))
 }
 
-// sameServer says whether two URLs name one server, however they are written.
+// sameServer reports whether two URLs name one server, however they are written.
 func sameServer(a, b string) bool {
 	x, errX := HostPort(a)
 	y, errY := HostPort(b)
@@ -192,7 +195,8 @@ func HostPort(server string) (string, error) {
 	return net.JoinHostPort(host, cmp.Or(u.Port(), port[u.Scheme])), nil
 }
 
-// HasServer says whether somebody has said whom the client commands talk to, so that a machine without a node has a cluster to ask.
+// HasServer reports whether somebody has said whom the client commands talk to, so that a machine
+// without a node has a cluster to ask.
 func (env *Env) HasServer(s config.Settings) bool {
 	login, _ := config.LoadLogin() // what is wrong with it is found when the cluster is asked
 	return env.Server != "" || (env.Data == "" && cmp.Or(os.Getenv("CVLAB_SERVER_URL"), s.ServerURL, login.ServerURL) != "")
@@ -201,7 +205,8 @@ func (env *Env) HasServer(s config.Settings) bool {
 // refreshMachines is how old the list may get before a command asks for a new one.
 const refreshMachines = 10 * time.Minute
 
-// RefreshMachines asks for the machines again after a command that has used the login, if that was not done for a while.
+// RefreshMachines asks for the machines again after a command that has used the login, if that was
+// not done for a while.
 func (env *Env) RefreshMachines(ctx context.Context) {
 	if env.signedIn == nil || ctx.Err() != nil || time.Since(config.LoadMachines(env.usedLogin).ReadAt) < refreshMachines {
 		return

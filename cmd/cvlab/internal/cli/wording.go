@@ -27,7 +27,8 @@ func (env *Env) errorText(err error) string {
 	return strings.Replace(err.Error(), coded.Said().String(), coded.Said().In(env.Wording()), 1)
 }
 
-// render renders the texts in v, which has the given name in the codes of the enclosing JSON object.
+// render renders the texts in v, which has the given name in the codes of the enclosing JSON
+// object.
 func render(v reflect.Value, name string, codes api.Codes) {
 	switch v.Kind() {
 	case reflect.String:

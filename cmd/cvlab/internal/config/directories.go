@@ -49,7 +49,8 @@ func LoadDirectoryProjects() (DirectoryProjects, error) {
 	return all, nil
 }
 
-// isOthersHome reports whether an error of os.Stat means that $HOME is not this user's, as after su.
+// isOthersHome reports whether an error of os.Stat means that $HOME is not this user's, as after
+// su.
 func isOthersHome(err error) bool { return errors.Is(err, fs.ErrPermission) }
 
 // Of returns the project of an absolute path, and the nearest directory at or above it that chose

@@ -11,8 +11,8 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// Settings are what a machine's administrator or a user wrote down, in /etc/cvlab/cvlab.yaml or ~/.config/cvlab/cvlab.yaml;
-// the user's file wins. Flags and the environment are stronger.
+// Settings are what a machine's administrator or a user wrote down, in /etc/cvlab/cvlab.yaml or
+// ~/.config/cvlab/cvlab.yaml; the user's file wins. Flags and the environment are stronger.
 type Settings struct {
 	ServerURL, Token, DataDir string
 	Node                      NodeFlags

@@ -7,8 +7,8 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// UserFlags returns, as flags, the node settings in which the text of a user's settings file differs
-// from the system's. A node that changes its account no longer reads that file.
+// UserFlags returns, as flags, the node settings in which the text of a user's settings file
+// differs from the system's. A node that changes its account no longer reads that file.
 func UserFlags(text []byte) ([]string, error) {
 	system, err := load(systemFile)
 	if err != nil {

@@ -110,7 +110,8 @@ func leave(ctx context.Context, env *cli.Env, d machines.Departure, now bool) er
 	return env.Done(answer, "%s", env.Text("cli.leave_done", "node", name, "cluster", status.Name))
 }
 
-// ownNode finds the node that runs on this machine's data directory; another one cannot be made to leave.
+// ownNode finds the node that runs on this machine's data directory; another one cannot be made to
+// leave.
 func ownNode(env *cli.Env) (localNode, error) {
 	s, err := config.Load()
 	if err != nil {
@@ -168,8 +169,9 @@ func refuseLeft(dir string, newCluster bool) error {
 	return datadir.ClearLeft(dir)
 }
 
-// lastWords says why a node has ended and with which code a node ends that is in no cluster any more. A service must not be started again at once:
-// it would found a cluster of its own, or be told the same again every two seconds.
+// lastWords says why a node has ended and with which code a node ends that is in no cluster any
+// more. A service must not be started again at once: it would found a cluster of its own, or be
+// told the same again every two seconds.
 func lastWords(ios *term.IO, err error, dir string) error {
 	switch {
 	case errors.Is(err, node.ErrLeft):

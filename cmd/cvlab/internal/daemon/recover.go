@@ -174,7 +174,8 @@ func resetIdentityCommand(env *cli.Env) *cobra.Command {
 // testMachine is the hidden setting that stands in for the marks of this machine in tests.
 const testMachine = "CVLAB_TEST_MACHINE"
 
-// startAnew lets the node of a directory forget who it is. Where something runs, the person is asked.
+// startAnew lets the node of a directory forget who it is. Where something runs, the person is
+// asked.
 func startAnew(ctx context.Context, ios *term.IO, dir string, yes, former bool) (string, error) {
 	o := repair.ResetOptions{DataDir: dir, Stop: yes, Former: former, Logger: slog.New(slog.NewTextHandler(ios.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))}
 	kept, err := repair.ResetIdentity(ctx, o)

@@ -4,9 +4,9 @@
 // needs root, and survives a crash or a power cut at any point.
 //
 // A journal names both directories. Commit first closes the source to everyone but root and puts a
-// marker into it. The move is committed once that marker is at the destination, which happens in one
-// rename. Until then the source is complete and Abort reopens it. Afterwards Adopt and Retire finish
-// the move, and may be repeated.
+// marker into it. The move is committed once that marker is at the destination, which happens in
+// one rename. Until then the source is complete and Abort reopens it. Afterwards Adopt and Retire
+// finish the move, and may be repeated.
 package datamove
 
 import (
@@ -48,7 +48,8 @@ type Move struct {
 	// Adopted is set once Adopt has finished. From then on a node may run on To.
 	Adopted bool `json:"adopted"`
 
-	// Args and WasDraining belong to the caller: the node's flags, and whether it was drained before.
+	// Args and WasDraining belong to the caller: the node's flags, and whether it was drained
+	// before.
 	Args        []string `json:"args"`
 	WasDraining bool     `json:"was_draining"`
 
@@ -167,8 +168,8 @@ func (m *Move) Commit(ctx context.Context, copying func(size uint64)) error {
 	return m.place(m.staging())
 }
 
-// setOwner changes the owner and mode of the source, which must belong to the account from. The former
-// owner controls the path, so it may lead to some other directory by now.
+// setOwner changes the owner and mode of the source, which must belong to the account from. The
+// former owner controls the path, so it may lead to some other directory by now.
 func (m *Move) setOwner(from, to Owner, mode fs.FileMode) error {
 	d, err := os.OpenFile(m.From, os.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW, 0)
 	if err != nil {
@@ -197,7 +198,8 @@ func (m *Move) place(dir string) error {
 	return nil
 }
 
-// Abort undoes what an unfinished Commit has done. It must not be called once the move is committed.
+// Abort undoes what an unfinished Commit has done. It must not be called once the move is
+// committed.
 func (m *Move) Abort() error {
 	// Both directories are missing if their disk is, and the move may then have been committed.
 	info, err := os.Lstat(m.From)

@@ -96,8 +96,9 @@ func (f *finder) candidates() (all []candidate) {
 	return all
 }
 
-// registeredInCode adds the datasets whose paths only a file has that the command does not name, such
-// as a module or an included config. Such files often list all datasets that a project supports.
+// registeredInCode adds the datasets whose paths only a file has that the command does not name,
+// such as a module or an included config. Such files often list all datasets that a project
+// supports.
 func (f *finder) registeredInCode() {
 	if len(f.registered) == 0 || f.Code == nil {
 		return

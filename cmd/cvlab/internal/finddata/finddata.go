@@ -198,8 +198,8 @@ func (f *finder) place(p ship.Place) {
 	}
 }
 
-// mention examines an absolute path. If it is not registered, it restricts the run only if likely is
-// set.
+// mention examines an absolute path. If it is not registered, it restricts the run only if likely
+// is set.
 func (f *finder) mention(m pathref.PathMention, likely bool) {
 	local := f.localOf(m)
 	if m.Output() || !filepath.IsAbs(local) {

@@ -14,7 +14,8 @@ const manExampleWidth = 71
 func ManName(c *cobra.Command) string { return strings.ReplaceAll(c.CommandPath(), " ", "-") }
 
 // Man returns the man page of c. It has no date, so that packages are reproducible. cobra's own
-// generator reads descriptions as Markdown, which joins example lines, and omits the values of flags.
+// generator reads descriptions as Markdown, which joins example lines, and omits the values of
+// flags.
 func Man(c *cobra.Command) string {
 	var b strings.Builder
 	write := func(format string, args ...any) { _, _ = fmt.Fprintf(&b, format+"\n", args...) }

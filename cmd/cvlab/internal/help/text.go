@@ -102,7 +102,8 @@ func (p *page) usage(c *cobra.Command, examples string) {
 	}
 }
 
-// forms returns the synopsis of c, with a further form for its subcommands if it does not name them.
+// forms returns the synopsis of c, with a further form for its subcommands if it does not name
+// them.
 func forms(c *cobra.Command) []string {
 	all := Synopsis(c)
 	if c.HasAvailableSubCommands() && !strings.Contains(c.Use, "COMMAND") {

@@ -139,8 +139,8 @@ func OtherNode(ctx context.Context, port int) string {
 // SudoBinary is in a directory that sudo searches on every distribution.
 const SudoBinary = "/usr/bin/cvlab"
 
-// SudoPath writes this binary's path into the "sudo cvlab" commands of a hint, unless sudo is sure to
-// find cvlab. It does not search home directories, nor /usr/local/bin on RHEL and Rocky Linux.
+// SudoPath writes this binary's path into the "sudo cvlab" commands of a hint, unless sudo is sure
+// to find cvlab. It does not search home directories, nor /usr/local/bin on RHEL and Rocky Linux.
 func SudoPath(hint string) string {
 	binary, err := os.Executable()
 	if _, missing := os.Stat(SudoBinary); missing == nil || err != nil {

@@ -29,8 +29,8 @@ type Project struct {
 	Manifest, Environment string
 }
 
-// ask runs a pixi command, decodes its output into out unless that is nil, and returns its messages.
-// env is as in exec.Cmd.
+// ask runs a pixi command, decodes its output into out unless that is nil, and returns its
+// messages. env is as in exec.Cmd.
 func (p *Project) ask(ctx context.Context, env []string, out any, command string, args ...string) (string, error) {
 	argv := append(strings.Fields(command), "--color=never")
 	if p.Manifest != "" {
@@ -122,8 +122,8 @@ func (p *Project) options(args []string) (environment string, skipDeps bool, com
 	return environment, skipDeps, flags.Args(), err
 }
 
-// Translate returns the equivalent of "pixi run" with args: new words, followed by the last of args.
-// Tasks need the variables of Activation.
+// Translate returns the equivalent of "pixi run" with args: new words, followed by the last of
+// args. Tasks need the variables of Activation.
 func (p *Project) Translate(ctx context.Context, args []string) (words, rest []string, err error) {
 	environment, skipDeps, command, err := p.options(args)
 	if err != nil {

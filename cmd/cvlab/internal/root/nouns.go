@@ -72,8 +72,8 @@ Wherever a command takes an ID, it also takes a name that exactly one run has. A
 }
 
 // addNouns adds the nouns to root. A cobra command has one parent, so each noun gets its own
-// instances of the top-level commands, with the same code, flags and completion. build returns a new
-// instance of the named command, along with others that may be used later.
+// instances of the top-level commands, with the same code, flags and completion. build returns a
+// new instance of the named command, along with others that may be used later.
 func addNouns(root *cobra.Command, build func(name string) []*cobra.Command) {
 	spare := &cobra.Command{}
 	take := func(path string) *cobra.Command {

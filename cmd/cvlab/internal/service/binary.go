@@ -24,8 +24,8 @@ func temporary(program string) bool {
 	return subpath.Within(program, filepath.Clean(os.TempDir())) || strings.Contains(program, "/go-build")
 }
 
-// foreignPart returns the first of path and its parents that an account other than root can replace,
-// or "" if there is none.
+// foreignPart returns the first of path and its parents that an account other than root can
+// replace, or "" if there is none.
 func foreignPart(path string) string {
 	for ; ; path = filepath.Dir(path) {
 		if info, err := os.Stat(path); err == nil {

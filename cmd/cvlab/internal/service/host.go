@@ -33,7 +33,8 @@ RemoveIPC=no
 type host struct {
 	service
 	unit string // path of the unit file
-	// logind is the configuration file of systemd-logind, and link is a path that every sudo searches.
+	// logind is the configuration file of systemd-logind, and link is a path that every sudo
+	// searches.
 	logind, link string
 	made         hostChanges
 }
@@ -86,8 +87,8 @@ func fileDigest(path string) string {
 	return digest(data)
 }
 
-// saveEditedUnit copies a unit file that install is not known to have written, before it is replaced
-// or removed.
+// saveEditedUnit copies a unit file that install is not known to have written, before it is
+// replaced or removed.
 func (h *host) saveEditedUnit() error {
 	data, err := os.ReadFile(h.unit)
 	if errors.Is(err, fs.ErrNotExist) || (err == nil && digest(data) == h.made.Unit) {

@@ -356,8 +356,8 @@ func (i *installation) checkDisk() error {
 	return &exitcode.Error{Code: exitcode.Failed, Err: errors.New(why.String())}
 }
 
-// startInstalled writes the unit and has systemd start it; a node that runs in another way is ended first. When the service does not start,
-// all is as before, and the error says why.
+// startInstalled writes the unit and has systemd start it; a node that runs in another way is ended
+// first. When the service does not start, all is as before, and the error says why.
 func startInstalled(ctx context.Context, ios *term.IO, i *installation) (undo func(context.Context) error, err error) {
 	s := serviceOf(ios, i.Unit)
 	if err := errors.Join(i.prepareData(), i.completeUnit()); err != nil {

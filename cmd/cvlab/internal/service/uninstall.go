@@ -72,8 +72,8 @@ func uninstall(ctx context.Context, ios *term.IO, f installFlags) error {
 	return reloaded
 }
 
-// planRevert returns the steps that undo those recorded changes that are still as install made them.
-// dir is the node's data directory.
+// planRevert returns the steps that undo those recorded changes that are still as install made
+// them. dir is the node's data directory.
 func (h *host) planRevert(dir string) (steps []hostStep) {
 	keep := func(what, why string) {
 		steps = append(steps, hostStep{"keep " + what, func(context.Context) error {

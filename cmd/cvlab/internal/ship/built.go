@@ -89,8 +89,8 @@ func isEmpty(dir string) bool {
 	return err == nil && len(entries) == 0
 }
 
-// linkTreePrefix begins the name of the directory of symlinks to the sources that setuptools creates
-// for a strict editable install.
+// linkTreePrefix begins the name of the directory of symlinks to the sources that setuptools
+// creates for a strict editable install.
 const linkTreePrefix = "__editable__."
 
 // linkTrees ships the link trees in a build directory, with their links pointing into the copy.

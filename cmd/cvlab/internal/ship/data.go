@@ -187,13 +187,14 @@ func (s *Snapshot) notePlace(name, format string, args ...any) {
 	s.Notes = append(s.Notes, s.placeNotes[name])
 }
 
-// Provided removes the note that runs read a place from the machine, since they get a dataset there.
+// Provided removes the note that runs read a place from the machine, since they get a dataset
+// there.
 func (s *Snapshot) Provided(p Place) {
 	s.Notes = slices.DeleteFunc(s.Notes, func(note string) bool { return note == s.placeNotes[p.name] })
 }
 
-// OnMachines returns the spelling of a local absolute path on the machines. Windows' C:\data becomes
-// /C/data.
+// OnMachines returns the spelling of a local absolute path on the machines. Windows' C:\data
+// becomes /C/data.
 func OnMachines(name string) string {
 	name = filepath.ToSlash(name)
 	if volume := filepath.VolumeName(name); volume != "" {

@@ -35,8 +35,8 @@ func (s *Snapshot) withFormer(names []string, former []api.CodeFile) []string {
 	return all
 }
 
-// Changed returns the paths of the files that differ between two snapshots, or that only one of them
-// has. New files come last, because lists are abridged.
+// Changed returns the paths of the files that differ between two snapshots, or that only one of
+// them has. New files come last, because lists are abridged.
 func Changed(before, after []api.CodeFile) []string {
 	unmatched := map[string]api.CodeFile{}
 	for _, f := range slices.Concat(before, after) {

@@ -49,14 +49,16 @@ type Snapshot struct {
 type Tree struct {
 	// Dir is the root of the tree.
 	Dir string
-	// Start is the subdirectory of Dir in which the command starts, with slashes; "" for Dir itself.
+	// Start is the subdirectory of Dir in which the command starts, with slashes; "" for Dir
+	// itself.
 	Start string
 	// Mentioned holds the run's arguments. Paths that they name, relative to Start, are included
 	// even if Git ignores them.
 	Mentioned []string
 	// With lists further ignored paths to include, relative to Start.
 	With []string
-	// Editable lists the absolute paths from which the run's Python environment imports source code.
+	// Editable lists the absolute paths from which the run's Python environment imports source
+	// code.
 	Editable []string
 	// FormerRoots are paths of an earlier version of the tree, which the command may contain.
 	FormerRoots []string

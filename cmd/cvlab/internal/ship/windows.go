@@ -25,8 +25,8 @@ const maxConverted = 4 << 20
 // scriptConverter replaces scripts that were saved on Windows with copies that Linux can run.
 type scriptConverter struct {
 	s *Snapshot
-	// sourced and executed hold the base names of the files that a shell reads, and of those that are
-	// started as programs.
+	// sourced and executed hold the base names of the files that a shell reads, and of those that
+	// are started as programs.
 	sourced, executed map[string]bool
 	// sources and executes find such files in shell commands.
 	sources, executes, shebang *regexp.Regexp

@@ -31,7 +31,8 @@ func Section(goos string, proxy, named []string) (string, error) {
 		}
 		words = append(words, strings.ReplaceAll(quote(goos, word), "%", "%%"))
 	}
-	// Only names that start with a digit match, so that a machine such as gpu1.cvlab stays reachable.
+	// Only names that start with a digit match, so that a machine such as gpu1.cvlab stays
+	// reachable.
 	var patterns []string
 	for digit := 1; digit <= 9; digit++ {
 		patterns = append(patterns, fmt.Sprint(digit, "*", Suffix))

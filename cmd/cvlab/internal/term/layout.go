@@ -24,8 +24,8 @@ type column struct {
 	name      string
 	truncated bool
 	empty     bool
-	// full is the width of the widest cell. The column is readable at preferred, and still usable at
-	// least.
+	// full is the width of the widest cell. The column is readable at preferred, and still usable
+	// at least.
 	full, preferred, least int
 	width                  int
 	// reserved is the width that no optional column may take from this one.

@@ -5,8 +5,8 @@ import (
 	"unicode/utf8"
 )
 
-// Plain makes somebody's text harmless for a terminal: no control character gets through, nor one that turns the
-// direction of what follows.
+// Plain makes somebody's text harmless for a terminal: no control character gets through, nor one
+// that turns the direction of what follows.
 func Plain(s string) string {
 	return strings.Map(func(r rune) rune {
 		if r == '\t' { // common in the output of trainings
@@ -20,7 +20,8 @@ func Plain(s string) string {
 	}, s)
 }
 
-// turnsText knows the characters that make a line look like another one: line separators and changes of direction.
+// turnsText knows the characters that make a line look like another one: line separators and
+// changes of direction.
 func turnsText(r rune) bool {
 	separatesLines := r == 0x2028 || r == 0x2029
 	changesDirection := (r >= 0x202a && r <= 0x202e) || (r >= 0x2066 && r <= 0x2069)

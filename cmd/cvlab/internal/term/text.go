@@ -15,7 +15,8 @@ import (
 // counts two in a Korean locale, but terminals use one by default in every locale.
 var ignoreLocale = sync.OnceFunc(func() { text.OverrideRuneWidthEastAsianWidth(false) })
 
-// Columns returns the display width of s: two for each Hangul syllable, none for accents and styles.
+// Columns returns the display width of s: two for each Hangul syllable, none for accents and
+// styles.
 func Columns(s string) int {
 	ignoreLocale()
 	return text.StringWidthWithoutEscSequences(s)
@@ -125,7 +126,8 @@ func Wrap(text string, width int) []string {
 }
 
 // PrintText prints prefix and a line of text, in which control characters are replaced. On a
-// terminal the text is folded at spaces and continues below its own start. The prefix may be styled.
+// terminal the text is folded at spaces and continues below its own start. The prefix may be
+// styled.
 func PrintText(w io.Writer, prefix, text string) {
 	text = Plain(text)
 	indent := Columns(prefix)

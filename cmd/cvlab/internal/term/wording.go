@@ -12,8 +12,8 @@ func (ios *IO) Wording() message.Language {
 }
 
 // Text renders a message of the catalog for standard output, in the Wording. args holds alternating
-// names and values, as for message.New. Text does not sanitize them, except that it replaces invalid
-// UTF-8.
+// names and values, as for message.New. Text does not sanitize them, except that it replaces
+// invalid UTF-8.
 func (ios *IO) Text(code string, args ...any) string {
 	return message.New(code, args...).In(ios.Wording())
 }

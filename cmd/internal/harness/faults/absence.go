@@ -50,8 +50,9 @@ func (a *absence) comeBack(ctx context.Context) {
 	a.l.Must(a.m.Reconnect(ctx))
 }
 
-// requeued waits until a job testifies in a later attempt than the worker's, and checks that it is not too early: the newest
-// renewal was at most 2 s before the cut, three periods, since a busy machine renews late.
+// requeued waits until a job testifies in a later attempt than the worker's, and checks that it is
+// not too early: the newest renewal was at most 2 s before the cut, three periods, since a busy
+// machine renews late.
 func (a *absence) requeued(ctx context.Context, id uint64) {
 	a.l.Until(ctx, leaseWait+20*time.Second*a.slack, fmt.Sprintf("experiment %d to restart on another node", id), func() bool {
 		a.l.Sleep(ctx, 50*time.Millisecond)
@@ -63,7 +64,8 @@ func (a *absence) requeued(ctx context.Context, id uint64) {
 	a.l.Must(a.notEarly(d, time.Now().Add(-a.work.Uptime())))
 }
 
-// notEarly checks when the worker's attempt was given up: the new one is held back for longer, so its start tells less.
+// notEarly checks when the worker's attempt was given up: the new one is held back for longer, so
+// its start tells less.
 func (a *absence) notEarly(d api.Detail, booted time.Time) error {
 	i := slices.IndexFunc(d.Attempts, func(x api.Attempt) bool { return x.Number == a.attempts[d.ID] })
 	switch {
@@ -85,7 +87,8 @@ func (a *absence) lastSign(h history.History, id uint64) time.Duration {
 	return time.Duration(life[len(life)-1].At) - a.cut
 }
 
-// killed waits until the worker's old processes are gone, and gives how long that took from the moment given.
+// killed waits until the worker's old processes are gone, and gives how long that took from the
+// moment given.
 func (a *absence) killed(ctx context.Context, from time.Duration) time.Duration {
 	for _, id := range a.jobs {
 		a.work.WaitProcessGone(ctx, 5*time.Second*a.slack, a.pids[id])
@@ -93,7 +96,8 @@ func (a *absence) killed(ctx context.Context, from time.Duration) time.Duration 
 	return a.work.Uptime() - from
 }
 
-// cutUntilRequeued cuts a worker off after a while, and heals it a while after all its jobs have gone on elsewhere.
+// cutUntilRequeued cuts a worker off after a while, and heals it a while after all its jobs have
+// gone on elsewhere.
 func (a *absence) cutUntilRequeued(ctx context.Context, before, after time.Duration) (worst time.Duration) {
 	a.l.Sleep(ctx, before)
 	a.leave(ctx)
@@ -114,8 +118,8 @@ func (a *absence) cutUntilRequeued(ctx context.Context, before, after time.Durat
 	return worst
 }
 
-// cutFor cuts a worker off for a time. Afterwards its jobs go on in the same process, or that is killed and they go on
-// elsewhere.
+// cutFor cuts a worker off for a time. Afterwards its jobs go on in the same process, or that is
+// killed and they go on elsewhere.
 func (a *absence) cutFor(ctx context.Context, length time.Duration) (worst time.Duration) {
 	a.leave(ctx)
 	a.l.Sleep(ctx, length)
@@ -126,7 +130,8 @@ func (a *absence) cutFor(ctx context.Context, length time.Duration) (worst time.
 	return worst
 }
 
-// decided waits until a healed worker's job goes on here or elsewhere, and gives how long the worker took to thaw or kill it.
+// decided waits until a healed worker's job goes on here or elsewhere, and gives how long the
+// worker took to thaw or kill it.
 func (a *absence) decided(ctx context.Context, id uint64, length time.Duration) (took time.Duration) {
 	a.l.Until(ctx, leaseWait+20*time.Second*a.slack, fmt.Sprintf("experiment %d to continue after %v", id, length), func() bool {
 		h := a.work.History()

@@ -25,7 +25,8 @@ func diskScenarios() []scenario {
 	}
 }
 
-// wholeAgain waits until all nodes are well, also when some end by themselves and come back meanwhile.
+// wholeAgain waits until all nodes are well, also when some end by themselves and come back
+// meanwhile.
 func (b *bed) wholeAgain(ctx context.Context, limit time.Duration) time.Duration {
 	began := time.Now()
 	b.Until(ctx, limit*b.slack, "all nodes to be healthy again", func() bool { return b.l.Healthy(ctx) })
@@ -49,7 +50,8 @@ func leaderDiskHangs(ctx context.Context, b *bed, _ times) {
 	})
 }
 
-// outage is how long a fault of the matrix lasts: as written in the long form, a third of it in the short one.
+// outage is how long a fault of the matrix lasts: as written in the long form, a third of it in the
+// short one.
 func (b *bed) outage(d time.Duration) time.Duration {
 	if b.end.IsZero() {
 		return d / 3
@@ -138,8 +140,8 @@ func twoDisksFull(ctx context.Context, b *bed, _ times) {
 	})
 }
 
-// namedRefusal submits until a refusal by the node whose disk is well names the nodes whose disks are full. Nothing may
-// hang meanwhile, whoever is asked.
+// namedRefusal submits until a refusal by the node whose disk is well names the nodes whose disks
+// are full. Nothing may hang meanwhile, whoever is asked.
 func (b *bed) namedRefusal(ctx context.Context, full []*lab.Node) {
 	began := time.Now()
 	limit := 5 * time.Second * b.slack
@@ -174,7 +176,8 @@ func (b *bed) namedRefusal(ctx context.Context, full []*lab.Node) {
 	b.Must(fmt.Errorf("no error named %s and %s, whose disks are full; the last one was %q", full[0].Name, full[1].Name, answer))
 }
 
-// outputDiskFull is F46: a job goes on printing while the disk of its output is full, and its end is recorded.
+// outputDiskFull is F46: a job goes on printing while the disk of its output is full, and its end
+// is recorded.
 func outputDiskFull(ctx context.Context, b *bed, _ times) {
 	_, others := b.l.Leader(ctx)
 	worker := others[0]

@@ -27,7 +27,8 @@ func killLeader(ctx context.Context, b *bed, t times) {
 	b.within(b.got.worst, 5*time.Second, "the gap to the next acknowledged submission")
 }
 
-// killLeaderOnce kills the leader, waits for the next acknowledgement and for the next job to start, and mends the cluster.
+// killLeaderOnce kills the leader, waits for the next acknowledgement and for the next job to
+// start, and mends the cluster.
 func (b *bed) killLeaderOnce(ctx context.Context) {
 	leads, others := b.l.Leader(ctx)
 	c := b.l.FailoverClient(others[0])

@@ -10,9 +10,11 @@ import (
 	"github.com/deveronica/cvlab/cmd/internal/harness/history"
 )
 
-// leaseScenarios let leases end. A lease is 6 s, and 12.12 s of silence are needed before an attempt may go on elsewhere.
+// leaseScenarios let leases end. A lease is 6 s, and 12.12 s of silence are needed before an
+// attempt may go on elsewhere.
 func leaseScenarios() []scenario {
-	// Of 7 nodes 5 vote: 4 can be cut off at once, 2 of them voters. Of 4 nodes 3 vote, and one only works.
+	// Of 7 nodes 5 vote: 4 can be cut off at once, 2 of them voters. Of 4 nodes 3 vote, and one
+	// only works.
 	seven := kind{nodes: 7, net: true, short: true}
 	four, other := kind{series: "one", nodes: 4, net: true, short: true}, kind{series: "two", nodes: 4, net: true, short: true}
 	return []scenario{
@@ -26,7 +28,8 @@ func leaseScenarios() []scenario {
 	}
 }
 
-// away does something to each of four workers at the same time, which have so many jobs each, and makes all whole again. f gives a figure.
+// away does something to each of four workers at the same time, which have so many jobs each, and
+// makes all whole again. f gives a figure.
 func (b *bed) away(ctx context.Context, jobs int, f func(k int, a *absence) time.Duration) {
 	var all []*absence
 	for _, w := range b.nodes.workers(ctx, 4) {
@@ -57,7 +60,8 @@ func cutWorkers(ctx context.Context, b *bed, t times) {
 	}
 }
 
-// healAround is F36: the time of the heal is swept from 2 s before the end of the lease to 2 s after the wait.
+// healAround is F36: the time of the heal is swept from 2 s before the end of the lease to 2 s
+// after the wait.
 func healAround(ctx context.Context, b *bed, t times) {
 	b.checker.requeues = true
 	const step = 50 * time.Millisecond
@@ -145,7 +149,8 @@ func quorumLost(ctx context.Context, b *bed, _ times) {
 	b.Sleep(ctx, leaseWait+2*time.Second)
 }
 
-// staleLeader is F40: the worker reaches only the leader that is paused, so its renewals wait there when that goes on.
+// staleLeader is F40: the worker reaches only the leader that is paused, so its renewals wait there
+// when that goes on.
 func staleLeader(ctx context.Context, b *bed, _ times) {
 	b.checker.requeues = true
 	a := b.newAbsence(ctx, b.nodes.workers(ctx, 1)[0], 2)

@@ -39,8 +39,8 @@ func splitFive(ctx context.Context, b *bed, t times) {
 // answerLimit is how long anybody may wait for an answer, also for a bad one.
 const answerLimit = 10 * time.Second
 
-// minority cuts a few nodes, the leader among them or not, off the rest. Nothing may be accepted there, refusals come in
-// time, and the rest goes on.
+// minority cuts a few nodes, the leader among them or not, off the rest. Nothing may be accepted
+// there, refusals come in time, and the rest goes on.
 func (b *bed) minority(ctx context.Context, followers int, withLeader bool, length time.Duration) {
 	if len(b.jobs.Tracked()) == 0 {
 		b.jobs.StartOnEveryNode(ctx)

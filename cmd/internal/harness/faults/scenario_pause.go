@@ -17,8 +17,9 @@ const (
 	readers     = 50 // at the same time
 )
 
-// pauseLeader is F03. Requests wait in the old leader's sockets when it goes on, thinking that it leads: a write it
-// acknowledges must be the cluster's (G1 sees that later), and a consistent read must know what the new leader acknowledged.
+// pauseLeader is F03. Requests wait in the old leader's sockets when it goes on, thinking that it
+// leads: a write it acknowledges must be the cluster's (G1 sees that later), and a consistent read
+// must know what the new leader acknowledged.
 func pauseLeader(ctx context.Context, b *bed, t times) {
 	b.jobs.StartOnEveryNode(ctx)
 	for _, length := range t.pauses {

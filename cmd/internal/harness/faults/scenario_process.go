@@ -32,8 +32,8 @@ func failpoint(step string, count int) string {
 	return "CVLAB_TEST_FAILPOINT=" + step + ":" + strconv.Itoa(count)
 }
 
-// dyingLeader is F02. Every node dies as leader with its 6th change; each key is sent until it is acknowledged, and then
-// once more.
+// dyingLeader is F02. Every node dies as leader with its 6th change; each key is sent until it is
+// acknowledged, and then once more.
 func dyingLeader(ctx context.Context, b *bed, t times) {
 	b.jobs.StartOnEveryNode(ctx)
 	for _, step := range []string{cluster.StepAppended, cluster.StepCommitted} {
@@ -68,7 +68,8 @@ func (b *bed) sendTwice(ctx context.Context, n int) {
 	}
 }
 
-// dyingWorker is F09. The job runs once, or the attempt is replaced; never two, never none for a minute.
+// dyingWorker is F09. The job runs once, or the attempt is replaced; never two, never none for a
+// minute.
 func dyingWorker(ctx context.Context, b *bed, _ times) {
 	b.checker.requeues = true
 	for i, step := range worker.Steps() {
@@ -77,7 +78,8 @@ func dyingWorker(ctx context.Context, b *bed, _ times) {
 }
 
 func (b *bed) dieAt(ctx context.Context, m *lab.Node, step string, code int) {
-	// Armed when it is well: a replica that catches up passes through the past, where old attempts are open.
+	// Armed when it is well: a replica that catches up passes through the past, where old attempts
+	// are open.
 	armed := filepath.Join(b.l.Options.Dir, b.id+"-armed-"+step)
 	b.nodes.restartWith(m, failpoint(step, 1)+":"+armed)
 	b.l.WaitHealthy(ctx)
@@ -110,7 +112,8 @@ func killSupervisor(ctx context.Context, b *bed, _ times) { b.lose(ctx, false) }
 // killBoth is F08.
 func killBoth(ctx context.Context, b *bed, _ times) { b.lose(ctx, true) }
 
-// lose kills the supervisor of a job, after its node's daemon or not, and wants the job gone and requeued once.
+// lose kills the supervisor of a job, after its node's daemon or not, and wants the job gone and
+// requeued once.
 func (b *bed) lose(ctx context.Context, daemonToo bool) {
 	b.checker.requeues = true
 	_, others := b.l.Leader(ctx)

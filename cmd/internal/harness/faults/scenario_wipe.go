@@ -17,9 +17,10 @@ import (
 // refusedWithin bounds how long a join may try that cannot succeed: the joiner's own limit is 15 s.
 const refusedWithin = 25 * time.Second
 
-// wipeAtWorst is F54 at the worst moment: what was acknowledged is on the leader and on the voter that is wiped, and the
-// leader dies before the wiped one is back. The third is alone with less than was acknowledged: it must not lead, the
-// wiped one must not help it to, and when the leader is back nothing is lost.
+// wipeAtWorst is F54 at the worst moment: what was acknowledged is on the leader and on the voter
+// that is wiped, and the leader dies before the wiped one is back. The third is alone with less
+// than was acknowledged: it must not lead, the wiped one must not help it to, and when the leader
+// is back nothing is lost.
 func wipeAtWorst(ctx context.Context, b *bed, _ times) {
 	leads, others := b.l.Leader(ctx)
 	wiped, behind := others[0], others[1]
@@ -40,8 +41,8 @@ func wipeAtWorst(ctx context.Context, b *bed, _ times) {
 	b.l.WaitHealthy(ctx)
 }
 
-// refusedJoin lets a wiped node join through one that is alone, and wants a sentence that says why it cannot, while the
-// other one leads nobody.
+// refusedJoin lets a wiped node join through one that is alone, and wants a sentence that says why
+// it cannot, while the other one leads nobody.
 func (b *bed) refusedJoin(ctx context.Context, wiped, alone *lab.Node) {
 	b.Until(ctx, refusedWithin, alone.Name+" to respond", func() bool {
 		_, err := b.l.Status(ctx, alone)
@@ -64,7 +65,8 @@ func (b *bed) refusedJoin(ctx context.Context, wiped, alone *lab.Node) {
 	}
 }
 
-// forgotten waits until a wiped node's new self votes under its plain name and the old self is no member any more.
+// forgotten waits until a wiped node's new self votes under its plain name and the old self is no
+// member any more.
 func (b *bed) forgotten(ctx context.Context, ask, m *lab.Node, old string) {
 	b.Until(ctx, healLimit, m.Name+" to replace its old identity", func() bool {
 		b.l.RequireRunning(m)

@@ -71,8 +71,8 @@ func (m *Node) AddressFlags() []string {
 	return []string{"--http", m.HTTP, "--mesh", m.Mesh, "--gossip", m.Gossip}
 }
 
-// Start starts a command such as "cvlab up" on the node's host, with additional variables. The flags
-// may override the node's name and directory. It does not wait for the node to be ready.
+// Start starts a command such as "cvlab up" on the node's host, with additional variables. The
+// flags may override the node's name and directory. It does not wait for the node to be ready.
 func (m *Node) Start(env, command []string, flags ...string) error {
 	argv := m.Host.Wrap(slices.Concat(command, []string{"--data", m.Dir, "--name", m.Name}, flags)...)
 	cmd := exec.Command(argv[0], argv[1:]...)

@@ -111,8 +111,8 @@ func splitItems(text string) []string {
 	return append(items, strings.TrimSpace(text[from:]))
 }
 
-// rangeValues lists range(start, stop, step). Like Hydra, it counts in decimal, and yields floats if
-// any argument is one.
+// rangeValues lists range(start, stop, step). Like Hydra, it counts in decimal, and yields floats
+// if any argument is one.
 func rangeValues(args []string, named map[string]string, limit int) ([]string, bool) {
 	if len(args) == 1 && named["stop"] == "" {
 		args = []string{"0", args[0]}

@@ -9,7 +9,8 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// Quote shows what a user wrote as an argument of a message, on one line and without control characters.
+// Quote shows what a user wrote as an argument of a message, on one line and without control
+// characters.
 func Quote(s string) string { return strconv.Quote(message.Clip(s, 60)) }
 
 // HasControl reports whether s contains a control character or a line separator.

@@ -17,7 +17,7 @@ func Rewrite(want *Value) (string, bool) {
 	return "", false
 }
 
-// Holds says whether a text reads as the wanted data.
+// Holds reports whether a text reads as the wanted data.
 func Holds(text string, want *Value) bool {
 	got, err := Load(text)
 	return err == nil && equal(got, want)

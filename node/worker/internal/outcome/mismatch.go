@@ -32,8 +32,8 @@ var (
 // choose another one print it less often.
 const minRepeats = 10
 
-// RepeatedMismatch returns the mismatch that a program on some GPUs keeps printing, with its line, or
-// "". Many extensions print CUDA's error and return without having computed anything.
+// RepeatedMismatch returns the mismatch that a program on some GPUs keeps printing, with its line,
+// or "". Many extensions print CUDA's error and return without having computed anything.
 func RepeatedMismatch(tail []byte, gpus int) (kind fsm.Mismatch, line string) {
 	count := 0
 	for text := range strings.FieldsFuncSeq(string(tail), func(r rune) bool { return r == '\n' || r == '\r' }) {

@@ -23,9 +23,9 @@ var (
 	crash = pattern(`CUDA error: |Segmentation fault|Signal (?:7|11) \(SIG`)
 )
 
-// CollectiveTimeout reports whether the output shows that a distributed training was aborted because
-// it hung, and for how long it had waited, or 0 if that is unknown. A timeout that follows the
-// failure of a rank does not count: that failure is the reason.
+// CollectiveTimeout reports whether the output shows that a distributed training was aborted
+// because it hung, and for how long it had waited, or 0 if that is unknown. A timeout that follows
+// the failure of a rank does not count: that failure is the reason.
 func CollectiveTimeout(tail []byte) (waited time.Duration, found bool) {
 	matches := collectiveTimeout().FindAllSubmatch(tail, -1)
 	own := func(r raised) bool {

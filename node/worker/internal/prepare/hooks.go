@@ -132,7 +132,8 @@ func (p *Preparer) DropState(ctx context.Context, experiment uint64, attempt int
 	dir := workdir.State(run)
 	layer.Unmount(dir)
 	p.scratch.Discard(ctx, experiment, attempt)
-	// An attempt that was never launched has had no Cleanup, and its layers may have inherited files.
+	// An attempt that was never launched has had no Cleanup, and its layers may have inherited
+	// files.
 	_ = (&outputs.Hook{Node: p.Node}).Cleanup(ctx, hook.Ended{RunDir: run, Record: p.recordOf(experiment, attempt)})
 	if p.leftWrites(experiment, attempt) != "" {
 		return

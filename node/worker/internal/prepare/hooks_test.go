@@ -12,7 +12,8 @@ import (
 	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
-// A component that the kit lacks comes from PyTorch, with the config's arguments. The kit's own wins.
+// A component that the kit lacks comes from PyTorch, with the config's arguments. The kit's own
+// wins.
 func TestMissingComponentsAreSupplied(t *testing.T) {
 	needs.Slow(t)
 	t.Parallel()

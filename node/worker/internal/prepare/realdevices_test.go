@@ -68,8 +68,8 @@ func TestRealDeepSpeedStaysOnItsGPUs(t *testing.T) {
 	}
 }
 
-// ranksProgram fails if its group has a rank of another run. It ends once both runs have a group, so
-// that their stores exist at the same time.
+// ranksProgram fails if its group has a rank of another run. It ends once both runs have a group,
+// so that their stores exist at the same time.
 const ranksProgram = `
 import os, sys, time, torch, torch.distributed as dist
 

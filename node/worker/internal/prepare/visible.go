@@ -29,8 +29,8 @@ func show(env map[string]string, known []fsm.GPU, given []string, asked string) 
 	if len(given) == 0 {
 		env[hook.HipDevices] = "-1" // an empty value hides nothing
 	}
-	// These filters apply before or after hook.HipDevices, so its indexes would refer to other GPUs, or
-	// to none.
+	// These filters apply before or after hook.HipDevices, so its indexes would refer to other
+	// GPUs, or to none.
 	delete(env, "ROCR_VISIBLE_DEVICES")
 	delete(env, "GPU_DEVICE_ORDINAL")
 }

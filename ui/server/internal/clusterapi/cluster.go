@@ -34,7 +34,8 @@ type Handlers struct {
 	Doctor   func(ctx context.Context) api.Check // nil if unsupported
 	NodeName string
 	NodeID   string
-	// Release returns an error until a machine has handed over its last copies, and then what is lost.
+	// Release returns an error until a machine has handed over its last copies, and then what is
+	// lost.
 	Release func(*http.Request, *fsm.Node, api.Departure) (api.MessageAnswer, error)
 }
 
@@ -75,7 +76,8 @@ func (s *Handlers) Join(w http.ResponseWriter, r *http.Request, q api.JoinReques
 func (s *Handlers) Leave(w http.ResponseWriter, r *http.Request) (err error) {
 	var out api.MessageAnswer
 	v := s.Cluster.State().View()
-	// The only machine is refused below, and one that is no member any more has nothing to hand over.
+	// The only machine is refused below, and one that is no member any more has nothing to hand
+	// over.
 	if n := v.Node(s.NodeID); n != nil && !n.Removed && len(slices.Collect(v.Nodes())) > 1 {
 		if out, err = s.Release(r, n, api.Departure{AcceptLoss: handler.Flag(r, "accept_loss")}); err != nil {
 			return err

@@ -26,7 +26,8 @@ type Trees interface {
 	Scan(ctx context.Context, node string, query ScanQuery) (api.Scan, error)
 	// Evict deletes a machine's copy of a tree.
 	Evict(ctx context.Context, node, tree string) error
-	// Refresh briefly checks the originals of a tree that has no copy. The state then knows of a loss.
+	// Refresh briefly checks the originals of a tree that has no copy. The state then knows of a
+	// loss.
 	Refresh(ctx context.Context, tree string)
 	// Differs reports, for each machine that responds, whether a user would find other data than an
 	// input's at its path.

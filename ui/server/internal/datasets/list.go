@@ -146,7 +146,8 @@ func (l listing) holders(t *fsm.Tree) []api.TreeHolder {
 		case h.State == fsm.HolderWanted:
 			out.State = api.HolderCopying
 		case h.Syncing:
-			// An offline machine cannot say that its original is local. It is, unless others see it too.
+			// An offline machine cannot say that its original is local. It is, unless others see it
+			// too.
 			isShared := slices.ContainsFunc(t.Holders, func(o fsm.Holder) bool { return o.Original && o.Node != h.Node })
 			out.Syncing = out.Online || isShared
 		case h.Original:

@@ -13,8 +13,9 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
 
-// CheckInputs asks the machines what the state cannot know about a submission's datasets. It rejects
-// one whose original has changed, or that was guessed from a path at which a machine has other data.
+// CheckInputs asks the machines what the state cannot know about a submission's datasets. It
+// rejects one whose original has changed, or that was guessed from a path at which a machine has
+// other data.
 func (s *Handlers) CheckInputs(r *http.Request, asked *fsm.Spec) error {
 	for i, in := range asked.Inputs {
 		if in.Guessed {
@@ -38,8 +39,9 @@ func (s *Handlers) CheckInputs(r *http.Request, asked *fsm.Spec) error {
 	return nil
 }
 
-// hiddenOn returns a machine on which an input would hide data that the caller may mean, or "". That
-// is the requested machine, or else the contacted one for their own dataset and any for another's.
+// hiddenOn returns a machine on which an input would hide data that the caller may mean, or "".
+// That is the requested machine, or else the contacted one for their own dataset and any for
+// another's.
 func (s *Handlers) hiddenOn(r *http.Request, in fsm.Input, machine string) string {
 	user := handler.CallerOf(r).User
 	nodes := []string{s.NodeID}

@@ -135,9 +135,9 @@ func unchanged(v fsm.View, named, changed []uint64) []api.Unchanged {
 	return list
 }
 
-// attributed returns the reason to record for a cancel or a hold. by names the user who asks. The state
-// records that by itself only without a reason, so it is added to a person's own words if they
-// concern somebody else's experiment.
+// attributed returns the reason to record for a cancel or a hold. by names the user who asks. The
+// state records that by itself only without a reason, so it is added to a person's own words if
+// they concern somebody else's experiment.
 func (s *Handlers) attributed(reason, by message.Message, user string, ids []uint64) message.Message {
 	view := s.Cluster.State().View()
 	ofOther := func(id uint64) bool {

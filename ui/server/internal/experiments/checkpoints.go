@@ -18,8 +18,8 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
 
-// DeleteCheckpoints deletes the checkpoints of runs on all machines, except for the best ones. It has
-// its own route so that an older server cannot take the request for one that deletes all files.
+// DeleteCheckpoints deletes the checkpoints of runs on all machines, except for the best ones. It
+// has its own route so that an older server cannot take the request for one that deletes all files.
 func (s *Handlers) DeleteCheckpoints(w http.ResponseWriter, r *http.Request, q api.DeleteCheckpointsRequest) error {
 	ids, err := s.selected(r, api.BulkRequest{IDs: q.IDs, Select: q.Select})
 	if err != nil {
@@ -78,7 +78,8 @@ type checkpointDeletion struct {
 	users    map[uint64]uint64 // see UnfinishedUsers
 	// retriable holds the unsuccessful runs that take files from others.
 	retriable []*fsm.Experiment
-	// isSelection is set if the runs were not named, so that those with nothing to delete are normal.
+	// isSelection is set if the runs were not named, so that those with nothing to delete are
+	// normal.
 	isSelection bool
 	// isReviewed is set if nothing is deleted unless the user has seen the list.
 	isReviewed bool

@@ -12,8 +12,8 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
 
-// findMissing says where the path is on which an experiment has failed, and how to continue with it.
-// It returns the zero message if it is nowhere. Only those who may retry the run learn of its
+// findMissing says where the path is on which an experiment has failed, and how to continue with
+// it. It returns the zero message if it is nowhere. Only those who may retry the run learn of its
 // owner's files.
 func (s *Handlers) findMissing(r *http.Request, p *present.Presenter, e *fsm.Experiment) message.Message {
 	v := p.View

@@ -55,7 +55,8 @@ func (x *run) writePart(p api.ExportedPart, ref runs.Ref) {
 	}
 }
 
-// listPart returns the files and links of a part, except for the unchanged files that cvlab supplied.
+// listPart returns the files and links of a part, except for the unchanged files that cvlab
+// supplied.
 func (x *run) listPart(p api.ExportedPart, ref runs.Ref) (map[string]api.ExportedFile, error) {
 	files := map[string]api.ExportedFile{}
 	var inside []runs.Link

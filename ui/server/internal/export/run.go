@@ -40,7 +40,8 @@ type run struct {
 	files   runaccess.Files
 	// sharesCode is set if the code was exported, and has no secret.
 	sharesCode bool
-	// missing describes what could not be read. Only err, the first error of writing, ends the export.
+	// missing describes what could not be read. Only err, the first error of writing, ends the
+	// export.
 	missing []string
 	err     error
 }
@@ -73,7 +74,8 @@ func (s *Handler) writeRun(out *tar.Writer, control *http.ResponseController, r 
 		for _, p := range record.Parts {
 			if p.Attempt == a.Number && !a.FilesDeleted {
 				x.writePart(p, runs.OfRank(a, p.Rank))
-				// Other readers have the trainings' results and curves in the record and the metrics.
+				// Other readers have the trainings' results and curves in the record and the
+				// metrics.
 				isNeeded := len(a.Logs) > 0 || (e.Results != nil && len(e.Results.Trainings) > 0)
 				if isNeeded && p.Rank == 0 && x.files.Check(id, runs.ProcessesFile) == nil {
 					x.writeFile(path.Join(p.Dir, api.ExportProcesses), runs.Of(a), runs.ProcessesFile, 0o600)

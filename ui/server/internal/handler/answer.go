@@ -99,8 +99,8 @@ func (s *Base) AsProblem(r *http.Request, err error) *api.Error {
 	return api.NewError(http.StatusInternalServerError, message.New("api.internal_error"), message.New("api.see_log"))
 }
 
-// problemOfTrouble converts a cluster error to a response with the cluster's own message, which names the
-// responsible machines.
+// problemOfTrouble converts a cluster error to a response with the cluster's own message, which
+// names the responsible machines.
 func problemOfTrouble(e *cluster.TroubleError, key string) *api.Error {
 	switch {
 	case errors.Is(e, cluster.ErrUnknown):

@@ -112,8 +112,8 @@ func (s *shape) repeatsInDirectories(slot int) bool {
 // minStepTime distinguishes training steps from a loop that saves images in quick succession.
 const minStepTime = 2 * time.Second
 
-// looksLikeTime reports whether an unlabeled number increases in round strides (0, 400, 800), slowly
-// with the modification time, or as a counter that skips values (0001_a, 0004_a, 0011_a).
+// looksLikeTime reports whether an unlabeled number increases in round strides (0, 400, 800),
+// slowly with the modification time, or as a counter that skips values (0001_a, 0004_a, 0011_a).
 func (s *shape) looksLikeTime(slot int) bool {
 	written := map[float64]time.Time{}
 	for i := range s.names {

@@ -146,8 +146,8 @@ func (s *Handlers) Patch(w http.ResponseWriter, r *http.Request, p api.ProjectPa
 	return handler.Answer(w, http.StatusOK, project)
 }
 
-// inferGoal takes the direction from the metric's name if a change does not specify one. If the name
-// implies none, the change keeps the current direction or is rejected for lack of one.
+// inferGoal takes the direction from the metric's name if a change does not specify one. If the
+// name implies none, the change keeps the current direction or is rejected for lack of one.
 func inferGoal(c *fsm.SetProject, current fsm.Scoring) {
 	if (c.Metric == nil && c.Goal == nil) || (c.Goal != nil && *c.Goal != "") {
 		return

@@ -24,8 +24,8 @@ type Exporter struct {
 	counters counters
 }
 
-// Metrics tells the lab's state in Prometheus's text format. Of what people use each node tells its own part; the gauges of the cluster, its
-// machines and its GPUs are the same on every node.
+// Metrics tells the lab's state in Prometheus's text format. Of what people use each node tells its
+// own part; the gauges of the cluster, its machines and its GPUs are the same on every node.
 func (s *Exporter) Metrics(w http.ResponseWriter, r *http.Request) error {
 	devices, _ := s.Live.Devices(r.Context())
 	status := s.Live.ClusterStatus(r.Context())
@@ -115,7 +115,8 @@ func (x *exposition) experiments(counts map[fsm.Status]int) {
 	}
 }
 
-// measures says whether what a machine has measured of itself is from now. The last figures of one that is gone would be drawn as if it worked on.
+// measures reports whether what a machine has measured of itself is from now. The last figures of
+// one that is gone would be drawn as if it worked on.
 func measures(d api.Device) bool { return d.State != "lost" && d.State != "unknown" }
 
 func (x *exposition) machines(devices []api.Device) {

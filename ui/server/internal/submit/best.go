@@ -27,7 +27,8 @@ func sound(e *fsm.Experiment, r *api.Ranking) bool {
 	return e.Outcome() == fsm.Completed && (r == nil || !e.ResultFor(r.Metric, fsm.Goal(r.Goal)).Diverged)
 }
 
-// bestRun returns the best sound run of the sweep that e belongs to, with the reasons for the choice.
+// bestRun returns the best sound run of the sweep that e belongs to, with the reasons for the
+// choice.
 func (c *chooser) bestRun(e *fsm.Experiment) (*fsm.Experiment, []message.Message, error) {
 	members := analysis.Members(c.View, c.View.Batch(e.Batch))
 	r := c.ranking(e)

@@ -13,7 +13,8 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/output"
 )
 
-// askAboutMistakes rejects a submission that cannot start, if the client can prompt for a confirmation.
+// askAboutMistakes rejects a submission that cannot start, if the client can prompt for a
+// confirmation.
 func askAboutMistakes(v fsm.View, r *http.Request, made *spec.Result) error {
 	if r.Header.Get(api.HeaderAsk) == "" {
 		return nil

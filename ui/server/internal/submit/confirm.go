@@ -24,7 +24,8 @@ func confirm(r *http.Request, made *fsm.Spec, warnings []api.Problem) error {
 	return question
 }
 
-// doubts returns the warnings which mean that the runs would not get the values that the user wants.
+// doubts returns the warnings which mean that the runs would not get the values that the user
+// wants.
 func doubts(warnings []api.Problem) (found []api.Problem) {
 	for _, w := range warnings {
 		switch spec.CauseOf(w.Codes["message"]) {

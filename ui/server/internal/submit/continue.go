@@ -129,7 +129,8 @@ func needsCheckpoint(s *fsm.Spec) bool {
 	return !findsItself && len(spec.Outputs(s)) == 0
 }
 
-// mayHaveCheckpoint reports false only if all attempts could be listed, and none has saved anything.
+// mayHaveCheckpoint reports false only if all attempts could be listed, and none has saved
+// anything.
 func mayHaveCheckpoint(ctx context.Context, files runaccess.Files, v fsm.View, attempts []*fsm.Attempt) bool {
 	isSave := func(f runs.File) bool { return !runs.Bookkeeping(f.Path) && saves.MayHoldProgress(f.Path) }
 	for _, a := range attempts {

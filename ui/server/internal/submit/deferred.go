@@ -24,8 +24,8 @@ const (
 	choiceTimeout = time.Minute
 )
 
-// ChooseFiles chooses the deferred files of pending runs whose dependencies have ended, until ctx is
-// done. It runs on the leader, and the scheduler gives such runs no slot in the meantime.
+// ChooseFiles chooses the deferred files of pending runs whose dependencies have ended, until ctx
+// is done. It runs on the leader, and the scheduler gives such runs no slot in the meantime.
 func (s *Handlers) ChooseFiles(ctx context.Context) {
 	var notBefore map[uint64]time.Time // by batch
 	for {
@@ -50,7 +50,8 @@ func (s *Handlers) ChooseFiles(ctx context.Context) {
 	}
 }
 
-// dueBatches returns the submissions with pending runs that wait only for the choice of their files.
+// dueBatches returns the submissions with pending runs that wait only for the choice of their
+// files.
 func dueBatches(v fsm.View) (due []uint64) {
 	seen := map[uint64]bool{}
 	for e := range v.ByStatus(fsm.Pending) {

@@ -26,8 +26,9 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/output"
 )
 
-// resolveEarlierFiles resolves and checks the files that a submission takes from earlier runs, except those in
-// resolved, which a rerun inherits. A source that cannot be resolved yet is left to ChooseFiles.
+// resolveEarlierFiles resolves and checks the files that a submission takes from earlier runs,
+// except those in resolved, which a rerun inherits. A source that cannot be resolved yet is left to
+// ChooseFiles.
 //
 // Files are chosen before the start rather than by the worker, because ui/runaccess derives the
 // privacy of a copy from the stored path of its source.

@@ -60,9 +60,10 @@ func (s *Handlers) applyDefault(r *http.Request, made *fsm.Spec, snapshots []str
 	}
 }
 
-// resolveSource replaces an environment of the form MACHINE:ENVIRONMENT with its directory, and adds
-// its snapshot to snapshots. It returns the new scan, if any, and adds its warnings to made. key is
-// the submission's idempotency key; a preview has none, and makes do with the latest snapshot.
+// resolveSource replaces an environment of the form MACHINE:ENVIRONMENT with its directory, and
+// adds its snapshot to snapshots. It returns the new scan, if any, and adds its warnings to made.
+// key is the submission's idempotency key; a preview has none, and makes do with the latest
+// snapshot.
 func (s *Handlers) resolveSource(r *http.Request, made *spec.Result, snapshots *[]string, key string) (*api.Scan, error) {
 	v := s.View(r)
 	caller := handler.CallerOf(r)

@@ -63,7 +63,8 @@ func (s *Handlers) Extend(w http.ResponseWriter, r *http.Request, q api.ExtendRe
 	return handler.Answer(w, http.StatusCreated, out)
 }
 
-// mayExtend makes the checks of an extension that the state machine does not make or cannot explain.
+// mayExtend makes the checks of an extension that the state machine does not make or cannot
+// explain.
 func mayExtend(v fsm.View, e *fsm.Experiment, s *fsm.Spec) error {
 	if s.Search == nil {
 		return api.NewError(http.StatusConflict, message.New("search.no_search", "experiment", e.ID), message.New("search.hint_no_search"))

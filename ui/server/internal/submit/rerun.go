@@ -82,8 +82,8 @@ func (s *Handlers) rerun(w http.ResponseWriter, r *http.Request, dryRun bool) er
 	return s.submit(w, r, key, &fsm.Submit{Spec: made.Spec, Hold: q.Hold}, api.Added{Snapshot: scan, Warnings: warnings}, false)
 }
 
-// original completes and checks the options q, and returns the experiment in the request's path with
-// its spec if the caller may repeat it.
+// original completes and checks the options q, and returns the experiment in the request's path
+// with its spec if the caller may repeat it.
 func (s *Handlers) original(r *http.Request, q *spec.Request) (*fsm.Experiment, *fsm.Spec, error) {
 	if err := s.fillIn(r, q); err != nil {
 		return nil, nil, err

@@ -136,8 +136,8 @@ func Complete(ctx context.Context, source Source, p *present.Presenter, runs []*
 	return runs
 }
 
-// synonyms partitions the matches of a name into columns. Matches share a column only if they are one
-// metric under several names, as in runs that different releases read. Splits are never merged.
+// synonyms partitions the matches of a name into columns. Matches share a column only if they are
+// one metric under several names, as in runs that different releases read. Splits are never merged.
 func synonyms(runs []*fsm.Experiment, matches []string) [][]string {
 	otherSplit := func(name string) bool { return metricname.SplitOf(name, nil) != metricname.SplitOf(matches[0], nil) }
 	hasSeveral := func(e *fsm.Experiment) bool {

@@ -33,8 +33,8 @@ type Options struct {
 	ClientID string
 	// Redirect is the registered redirect URI. If it is empty, any is accepted.
 	Redirect string
-	// Scopes are advertised in the discovery document. A request for a scope that is not among them,
-	// or that is in Denied, fails with invalid_scope.
+	// Scopes are advertised in the discovery document. A request for a scope that is not among
+	// them, or that is in Denied, fails with invalid_scope.
 	Scopes, Denied []string
 }
 

@@ -24,8 +24,8 @@ const (
 	maxMeta = 16 << 10
 )
 
-// readFiles reads the lines that were appended to the files of a file store. It opens only the files
-// whose size has changed.
+// readFiles reads the lines that were appended to the files of a file store. It opens only the
+// files whose size has changed.
 func (r *Reader) readFiles(ctx context.Context, open Opener, store *Store) error {
 	if r.offsets == nil {
 		r.offsets = map[string]position{}
@@ -84,8 +84,8 @@ func (r *Reader) readFile(ctx context.Context, open Opener, name string) error {
 	return fmt.Errorf("read %s: %w", name, ctx.Err())
 }
 
-// parseLine parses "TIME VALUE STEP". MLflow 0.x wrote no step, and MLflow 3 may append the name and
-// digest of a dataset.
+// parseLine parses "TIME VALUE STEP". MLflow 0.x wrote no step, and MLflow 3 may append the name
+// and digest of a dataset.
 func parseLine(line []byte) (step, timestamp int64, value float64, ok bool) {
 	words := bytes.Fields(line)
 	if len(words) < 2 {

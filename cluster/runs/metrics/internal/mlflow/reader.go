@@ -55,7 +55,8 @@ type Reader struct {
 	Skipped, Dropped int
 	// BadLine is the first line of a file store that was skipped as malformed, if any.
 	BadLine Place
-	// Busy reports that the last Read met a transaction, whose end may not change the store's version.
+	// Busy reports that the last Read met a transaction, whose end may not change the store's
+	// version.
 	Busy bool
 
 	runs    map[string]*run
@@ -131,8 +132,8 @@ func (r *Reader) Rewind() {
 	}
 }
 
-// earlier reports whether a value predates the attempt. Scripts can choose timestamps, so all values
-// of a run that the attempt started count as its own.
+// earlier reports whether a value predates the attempt. Scripts can choose timestamps, so all
+// values of a run that the attempt started count as its own.
 func (r *Reader) earlier(of *run, timestamp int64) bool {
 	return !r.Since.IsZero() && max(of.started, timestamp) < r.Since.UnixMilli()
 }

@@ -82,8 +82,8 @@ func login(ctx context.Context, ios *term.IO, f loginFlags, server string) error
 	return nil
 }
 
-// identify finds out how the server proves who it is: by an authority this machine trusts, or by a node's key that the
-// user confirms once.
+// identify finds out how the server proves who it is: by an authority this machine trusts, or by a
+// node's key that the user confirms once.
 func identify(ctx context.Context, ios *term.IO, f loginFlags, server string) (config.Login, error) {
 	address, err := cli.HostPort(server)
 	if err != nil {
@@ -116,9 +116,9 @@ func identify(ctx context.Context, ios *term.IO, f loginFlags, server string) (c
 	return secure, confirm(ctx, ios, address, shown)
 }
 
-// peek gives the ID that belongs to the key of the server, and whether this machine's authorities vouch for it.
-// It asks for the certificate of name. Given a node's ID, the node shows its own certificate rather
-// than that of --tls-cert.
+// peek gives the ID that belongs to the key of the server, and whether this machine's authorities
+// vouch for it. It asks for the certificate of name. Given a node's ID, the node shows its own
+// certificate rather than that of --tls-cert.
 func peek(ctx context.Context, address, name string) (id string, trusted bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()

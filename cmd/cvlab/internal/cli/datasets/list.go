@@ -177,7 +177,8 @@ func status(h api.TreeHolder, bytes int64) string {
 	return list(words)
 }
 
-// isCopying reports whether a machine is fetching a version, or making a local copy of its original.
+// isCopying reports whether a machine is fetching a version, or making a local copy of its
+// original.
 func isCopying(h api.TreeHolder) bool { return h.State == api.HolderCopying || h.Syncing }
 
 func details(h api.TreeHolder, bytes int64) string {

@@ -124,7 +124,8 @@ func unpinCommand(env *cli.Env) *cobra.Command {
 	})
 }
 
-// goal is what a command waits for. Its text links the dataset to the machines that have reached it.
+// goal is what a command waits for. Its text links the dataset to the machines that have reached
+// it.
 type goal string
 
 const (

@@ -60,8 +60,8 @@ func Unfold(list []api.Experiment) (rows []Row) {
 	return rows
 }
 
-// Sweeps fetches the sweeps that Fold needs for a list. They only supplement the rows, so the result
-// is empty if the request fails.
+// Sweeps fetches the sweeps that Fold needs for a list. They only supplement the rows, so the
+// result is empty if the request fails.
 func Sweeps(ctx context.Context, c *client.Client, list []api.Experiment) []api.Sweep {
 	if len(BySweep(list)) == len(list) {
 		return nil

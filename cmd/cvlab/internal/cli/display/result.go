@@ -70,8 +70,8 @@ func Fallback(r *api.Ranking) string {
 	return ""
 }
 
-// Aside returns the writer for notes about what a command prints: standard output on a terminal, and
-// otherwise standard error, so that piped output keeps its format.
+// Aside returns the writer for notes about what a command prints: standard output on a terminal,
+// and otherwise standard error, so that piped output keeps its format.
 func Aside(ios *term.IO) io.Writer {
 	if term.IsTerminal(ios.Stdout) {
 		return ios.Stdout

@@ -208,7 +208,8 @@ func holders(g api.GPU) string {
 	return strings.Join(names, ", ")
 }
 
-// kitMark is a kit's code as short as a table needs it: its commit, with a plus where files differ from it.
+// kitMark is a kit's code as short as a table needs it: its commit, with a plus where files differ
+// from it.
 func kitMark(code string) string {
 	commit, _, changed := strings.Cut(code, "+")
 	commit = commit[:min(len(commit), 7)]

@@ -121,8 +121,8 @@ func printFinding(ios *term.IO, f local.Finding) {
 	}
 }
 
-// otherNode returns the other account that runs this machine's node, or "" if there is none. It tries
-// the port in the settings, and that of the caller's login.
+// otherNode returns the other account that runs this machine's node, or "" if there is none. It
+// tries the port in the settings, and that of the caller's login.
 func otherNode(ctx context.Context, env *cli.Env, s config.Settings) string {
 	addresses := []string{cmp.Or(s.Node.HTTP, ":8000")}
 	if o, err := env.ClientOptions(); err == nil {

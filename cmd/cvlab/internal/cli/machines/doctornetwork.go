@@ -138,7 +138,8 @@ func unreached(ios *term.IO, from string, to api.ReachTo) []memberFinding {
 	return found
 }
 
-// unreachedRanks describes closed ports on which the ranks of a run would wait for each other forever.
+// unreachedRanks describes closed ports on which the ranks of a run would wait for each other
+// forever.
 func unreachedRanks(ios *term.IO, from api.ClusterNode, to api.ReachTo) []memberFinding {
 	if to.Ranks == "" {
 		return nil

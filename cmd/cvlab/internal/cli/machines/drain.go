@@ -64,7 +64,8 @@ continues.`,
 	return c
 }
 
-// askUnsaved names what would lose its work, and asks where a person can answer. Scripts go on, as they always did.
+// askUnsaved names what would lose its work, and asks where a person can answer. Scripts go on, as
+// they always did.
 func askUnsaved(ctx context.Context, ios *term.IO, c *client.Client, node string, yes bool) error {
 	d, err := device(ctx, c, node)
 	if err != nil || len(d.Unsaved) == 0 {
@@ -153,7 +154,8 @@ func drained(ctx context.Context, ios *term.IO, c *client.Client, node string, n
 	return ios.DoneLines(map[string]any{"node": node, "draining": true, "running": d.Running}, text)
 }
 
-// WaitUntilEmpty waits until nothing runs on a node, and says what it waits for whenever that changes.
+// WaitUntilEmpty waits until nothing runs on a node, and says what it waits for whenever that
+// changes.
 func WaitUntilEmpty(ctx context.Context, ios *term.IO, c *client.Client, node string, awaits func(api.Device) string) (api.Device, error) {
 	said := ""
 	for {

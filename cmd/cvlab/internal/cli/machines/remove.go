@@ -144,7 +144,8 @@ func (d *Departure) HandOver(ctx context.Context, ios *term.IO, c *client.Client
 	return nil
 }
 
-// Report lists what was lost with a machine or left with one copy, and adds it to the command's JSON.
+// Report lists what was lost with a machine or left with one copy, and adds it to the command's
+// JSON.
 func (d *Departure) Report(ios *term.IO, answer map[string]any, done api.MessageAnswer) {
 	report := func(key, title string, x *api.AtRisk) {
 		if x == nil {

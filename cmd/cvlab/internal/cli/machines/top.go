@@ -82,8 +82,8 @@ type board struct {
 	unfolded map[uint64]bool // by sweep
 	// scroll is the distance in lines from a pane's start, or from a log's end.
 	scroll int
-	// confirming is the row that the user is asked about cancelling. It is a copy, so that a refresh
-	// cannot change what the response applies to.
+	// confirming is the row that the user is asked about cancelling. It is a copy, so that a
+	// refresh cannot change what the response applies to.
 	confirming *display.Row
 	notice     string
 	page       int // lines that Page Down moves

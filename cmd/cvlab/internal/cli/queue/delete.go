@@ -139,7 +139,8 @@ func deleteFiles(ctx context.Context, ios *term.IO, c *client.Client, q api.Dele
 	return nil
 }
 
-// describeKept returns a line for the selected runs that are tagged keep, and one for the best runs.
+// describeKept returns a line for the selected runs that are tagged keep, and one for the best
+// runs.
 func describeKept(d api.Deleted, spared bool) (text string) {
 	verb := "Included"
 	if spared {

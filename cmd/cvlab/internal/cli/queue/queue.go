@@ -124,7 +124,8 @@ func listQueue(env *cli.Env, cmd *cobra.Command, q api.QueueQuery, f queueFlags)
 	return x.print(env.IO)
 }
 
-// figure gives the value by which a list is sorted, with the name of its column; no name where another column has it already.
+// figure gives the value by which a list is sorted, with the name of its column; no name where
+// another column has it already.
 func figure(sort string) (column string, of func(api.Experiment) string) {
 	sort = strings.TrimPrefix(sort, "-")
 	kind, key, _ := strings.Cut(sort, ".")

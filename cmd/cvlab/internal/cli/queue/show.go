@@ -239,8 +239,8 @@ func printAttempts(ios *term.IO, d shown) error {
 	return t.Flush()
 }
 
-// checkpointText identifies a checkpoint by its path and time, because its sequence number is easily
-// mistaken for an epoch.
+// checkpointText identifies a checkpoint by its path and time, because its sequence number is
+// easily mistaken for an epoch.
 func checkpointText(ref api.CheckpointRef, known []api.Checkpoint, now time.Time) string {
 	for _, k := range known {
 		if k.Token == ref.Token && k.Seq == ref.Seq {
@@ -397,7 +397,7 @@ func took(a api.Attempt, now time.Time) string {
 	return term.Duration(a.EndedAt.Sub(*a.StartedAt))
 }
 
-// placementText says whether an attempt shares its GPU, and whether it was backfilled.
+// placementText describes an attempt that shares its GPU or was backfilled.
 func placementText(a api.Attempt) (text string) {
 	if a.Share > 0 {
 		text = "; with " + term.Size(a.Share) + " of a shared GPU"

@@ -115,8 +115,8 @@ func partRows(part api.ComparedPart) (rows []api.DiffValue) {
 	return rows
 }
 
-// resultRows returns the results with the best value first, and labels the last values. A pipe keeps
-// its rows, and gets both as notes instead. others is the number of rows of other kinds.
+// resultRows returns the results with the best value first, and labels the last values. A pipe
+// keeps its rows, and gets both as notes instead. others is the number of rows of other kinds.
 func resultRows(d api.Diff, terminal bool, others int) (rows []api.DiffValue, notes []string) {
 	rows = slices.Clone(d.Results)
 	for i, row := range rows {

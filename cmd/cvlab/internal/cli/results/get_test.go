@@ -126,7 +126,8 @@ func tree(t *testing.T, dir string) map[string]string {
 	return all
 }
 
-// Connections break all the time: what has come is kept, and the files are the same to the last byte.
+// Connections break all the time: what has come is kept, and the files are the same to the last
+// byte.
 func TestGetGoesOnAfterBrokenConnections(t *testing.T) {
 	needs.Slow(t)
 	t.Parallel()
@@ -171,7 +172,8 @@ func TestGetPutsFilesWhereCpWould(t *testing.T) {
 	}
 }
 
-// A file that is written anew while it is fetched is fetched anew; one that never holds still is given up, and nothing half is left in its place.
+// A file that is written anew while it is fetched is fetched anew; one that never holds still is
+// given up, and nothing half is left in its place.
 func TestGetOfAFileThatChanges(t *testing.T) {
 	t.Parallel()
 	old := noise(100 << 10)

@@ -99,7 +99,8 @@ func (d download) getChosen(ctx context.Context, ios *term.IO, c *client.Client,
 	return d.notFound(ctx, c, found.Path)
 }
 
-// getPath downloads a path as it is listed or as the program wrote it, or else the only match for it.
+// getPath downloads a path as it is listed or as the program wrote it, or else the only match for
+// it.
 func (d download) getPath(ctx context.Context, ios *term.IO, c *client.Client, wanted string) error {
 	if _, below, ok := strings.Cut(wanted, fmt.Sprintf("/runs/%d/work/", d.query.ID)); ok && path.IsAbs(wanted) {
 		wanted = below

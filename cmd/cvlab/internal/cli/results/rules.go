@@ -88,7 +88,8 @@ func findRules(ctx context.Context, c *client.Client, project string, args []str
 // rereadWait is how long a change of rules waits for the new results.
 const rereadWait = 10 * time.Second
 
-// awaitRereading returns a project once its results reflect its rules, or as it is after rereadWait.
+// awaitRereading returns a project once its results reflect its rules, or as it is after
+// rereadWait.
 func awaitRereading(ctx context.Context, c *client.Client, x api.Project) api.Project {
 	ctx, cancel := context.WithTimeout(ctx, rereadWait)
 	defer cancel()

@@ -19,7 +19,8 @@ var bypasses = []string{
 	`\bdocker\.(?:from_env|DockerClient|APIClient)\b`, // the Python SDK
 }
 
-// warnOfDocker warns if a command or its script starts a container that would not belong to the run.
+// warnOfDocker warns if a command or its script starts a container that would not belong to the
+// run.
 func warnOfDocker(ios *term.IO, command submittedCommand) {
 	text := strings.Join(command.words, " ")
 	for _, file := range command.scripts() {

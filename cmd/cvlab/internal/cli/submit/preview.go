@@ -98,7 +98,8 @@ func printFilled(ios *term.IO, filled, supplied []string) {
 	}
 }
 
-// printFirst shows what the first experiment is given; the others differ in the values that were listed.
+// printFirst shows what the first experiment is given; the others differ in the values that were
+// listed.
 func printFirst(ios *term.IO, e api.PreviewItem, count int) {
 	of := ""
 	if count > 1 {

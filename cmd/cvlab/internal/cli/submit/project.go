@@ -9,7 +9,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// useDirectoryProject submits to the project of the current directory, unless the request names one.
+// useDirectoryProject submits to the project of the current directory, unless the request names
+// one.
 func (p *report) useDirectoryProject(r *api.AddRequest) error {
 	if r.Project != "" {
 		return nil

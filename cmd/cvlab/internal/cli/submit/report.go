@@ -17,8 +17,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api/client"
 )
 
-// report prints what happens to a submission: each warning once and as early as possible, and at the
-// end one line with everything that the runs get.
+// report prints what happens to a submission: each warning once and as early as possible, and at
+// the end one line with everything that the runs get.
 type report struct {
 	ios *term.IO
 	// uses holds the parts of that line, and warned the warnings that are already printed.

@@ -136,8 +136,8 @@ func RetryCurrent(ctx context.Context, env *cli.Env, c *client.Client, ids []uin
 	return nil
 }
 
-// replaceSetting ships the directory q.Code and, if current is set, whatever else the user's code and
-// environment consist of. It completes q with them, and says what stays as in the original.
+// replaceSetting ships the directory q.Code and, if current is set, whatever else the user's code
+// and environment consist of. It completes q with them, and says what stays as in the original.
 func (o *original) replaceSetting(ctx context.Context, p *report, q *api.AddRequest, current, dryRun bool) (err error) {
 	u := o.upload(ctx, q.Code)
 	if current && u.dir == "" {
@@ -191,7 +191,8 @@ func (o *original) currentUpload(ctx context.Context) (upload, error) {
 }
 
 // currentEnvironments selects the environment in q and returns the directories to snapshot: those
-// that a new submission would use if the user has activated another one, and otherwise the original's.
+// that a new submission would use if the user has activated another one, and otherwise the
+// original's.
 func (o *original) currentEnvironments(ctx context.Context, q *api.AddRequest, code string) []string {
 	h := o.command
 	r := o.request

@@ -87,7 +87,8 @@ func runSubmit(env *cli.Env, cmd *cobra.Command, f *submitFlags, args []string) 
 	return followAll(cmd.Context(), env, added)
 }
 
-// place completes a request by what is here, ships the code and submits; a dry run shows what would be made. It gives the key, too.
+// place completes a request by what is here, ships the code and submits; a dry run shows what would
+// be made. It gives the key, too.
 func place(ctx context.Context, env *cli.Env, c *client.Client, p *report, f *submitFlags, request api.AddRequest) (added api.Added, key string, err error) {
 	if err := p.useDirectoryProject(&request); err != nil {
 		return added, "", err
@@ -234,8 +235,8 @@ func isChoice(word string) bool {
 	return err == nil
 }
 
-// followAll shows the output of what was submitted, of a sweep one after another, and ends with the first exit code that
-// is not 0.
+// followAll shows the output of what was submitted, of a sweep one after another, and ends with the
+// first exit code that is not 0.
 func followAll(ctx context.Context, env *cli.Env, a api.Added) error {
 	if env.JSON { // what was submitted is all of the JSON, and a parser's
 		beside := *env

@@ -28,7 +28,8 @@ import (
 
 // These are lists of patterns for the names of variables, in upper case.
 const (
-	// tiedVariables describe a login, a computer, an activation or an allocation. A run has its own.
+	// tiedVariables describe a login, a computer, an activation or an allocation. A run has its
+	// own.
 	tiedVariables = `_* HOME USER LOGNAME SHELL SHLVL PWD OLDPWD INIT_CWD MAIL HOST HOSTNAME TMP TEMP TMPDIR LANG LANGUAGE LC_*
 		TERM TERM_* TERMINFO* TERMCAP COLORTERM COLUMNS LINES LS_COLORS PS[0-4] PROMPT* HIST* BASH* SHELLOPTS ENV MOTD_* TMUX* STY WINDOW*
 		SSH_* SUDO_* XDG_RUNTIME_DIR XDG_SESSION_* XDG_SEAT* XDG_VTNR DBUS_* DISPLAY WAYLAND_* XAUTHORITY SESSION_MANAGER GPG_* KRB5CCNAME
@@ -237,8 +238,8 @@ func (t *caller) warnUserSite(environments []string) {
 	}
 }
 
-// warnDroppedHooks warns if Python will run without the hooks. In a snapshotted environment, they do
-// not depend on PYTHONPATH.
+// warnDroppedHooks warns if Python will run without the hooks. In a snapshotted environment, they
+// do not depend on PYTHONPATH.
 func (t *caller) warnDroppedHooks(r *api.AddRequest, h submittedCommand, environments []string) {
 	_, _, isCopied := spec.EnvironmentSource(r.Environment)
 	commands := strings.Join(append(shellScripts(r, h), strings.Join(h.words, " ")), "\n")

@@ -20,8 +20,8 @@ import (
 )
 
 // Fetch gives an account without a writable home directory the one that it would have without an
-// account. If possible, that appears at the usual path, so that ~ leads to the snapshots and datasets
-// that are mounted below it.
+// account. If possible, that appears at the usual path, so that ~ leads to the snapshots and
+// datasets that are mounted below it.
 func (a *Hook) Fetch(ctx context.Context, o hook.Request) (res hook.Result, _ error) {
 	res.Declare(places.Machine, hook.EnvMap(o.Job.Env)["HOME"])
 	user := o.Person

@@ -13,8 +13,8 @@ func machineVariables() map[string]string {
 	return parseVariables(string(text))
 }
 
-// parseVariables reads NAME=value lines as pam_env does: nothing is expanded, and # starts a comment
-// even inside quotes.
+// parseVariables reads NAME=value lines as pam_env does: nothing is expanded, and # starts a
+// comment even inside quotes.
 func parseVariables(text string) map[string]string {
 	env := map[string]string{}
 	for line := range strings.Lines(strings.ReplaceAll(text, "\\\n", "")) {

@@ -73,8 +73,8 @@ func loginName(user *account.Person) string {
 	return name
 }
 
-// copyWithLine makes the file to a copy of from with one more line. The line is last, so a name such
-// as root still resolves to the machine's account. An up-to-date copy is not replaced, because
+// copyWithLine makes the file to a copy of from with one more line. The line is last, so a name
+// such as root still resolves to the machine's account. An up-to-date copy is not replaced, because
 // another job may be about to mount it.
 func copyWithLine(from, to, line string) error {
 	data, err := os.ReadFile(from)

@@ -37,7 +37,8 @@ type Hook struct {
 	base     map[string]string // what Config.Login returned
 }
 
-// New returns the hook. login returns the base environment of the node's own account, and may be nil.
+// New returns the hook. login returns the base environment of the node's own account, and may be
+// nil.
 func New(n *hook.Node, login func(context.Context) map[string]string) *Hook {
 	return &Hook{Node: n, nodeLogin: login}
 }

@@ -22,15 +22,17 @@ import (
 
 // Code brings shipped working trees to this machine.
 type Code interface {
-	// Unpack writes a tree into a new directory, which appears when all of it is there. If it exists, the error wraps fs.ErrExist.
+	// Unpack writes a tree into a new directory, which appears when all of it is there. If it
+	// exists, the error wraps fs.ErrExist.
 	Unpack(ctx context.Context, digest, dir string) error
 	// File opens one file of a tree.
 	File(ctx context.Context, digest, name string) (io.ReadCloser, error)
 }
 
 const (
-	// CodeList is the file of a shipped tree that lists the others, and says from which commit they come. Its files[].path and
-	// files[].link are read here: links that lead out of the tree are only there.
+	// CodeList is the file of a shipped tree that lists the others, and says from which commit they
+	// come. Its files[].path and files[].link are read here: links that lead out of the tree are
+	// only there.
 	CodeList = ".cvlab/code.json"
 )
 
@@ -39,7 +41,8 @@ type codeStore struct{ layout.Store }
 
 func (s *codeStore) path(digest string) string { return filepath.Join(s.Home(digest), "tree") }
 
-// checkOut gives a run its own copy of a tree. Where the filesystem can, it shares blocks with ours until one of them is written to.
+// checkOut gives a run its own copy of a tree. Where the filesystem can, it shares blocks with ours
+// until one of them is written to.
 func (c *Hook) checkOut(ctx context.Context, digest, into string, reach reach) error {
 	s := &c.store
 	ctx, done := s.Together(ctx, digest)
@@ -116,7 +119,8 @@ func (c *Hook) Cleanup(_ context.Context, e hook.Ended) error {
 	return nil
 }
 
-// bringCode gives an attempt its copy of the shipped code. A command of the user's own runs in it; cvlab-kit in the run directory.
+// bringCode gives an attempt its copy of the shipped code. A command of the user's own runs in it;
+// cvlab-kit in the run directory.
 func (c *Hook) bringCode(ctx context.Context, o hook.Request, res *hook.Result) error {
 	job := o.Job
 	if c.source == nil {
@@ -145,7 +149,8 @@ func (c *Hook) bringCode(ctx context.Context, o hook.Request, res *hook.Result) 
 	return c.Dirs.LinkData(job.Account, job.Dir, into, c.kitDir)
 }
 
-// StartOf returns the directory in which an attempt's command starts, relative to its run directory.
+// StartOf returns the directory in which an attempt's command starts, relative to its run
+// directory.
 func (c *Hook) StartOf(s *fsm.Spec) string {
 	if s.Code == "" || s.NeedsKit() {
 		return "."

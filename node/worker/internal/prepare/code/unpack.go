@@ -31,7 +31,8 @@ func (c *Hook) unpack(ctx context.Context, digest string) error {
 	case fsutil.IsDir(tree):
 		return nil
 	}
-	// The old tree stays meanwhile, because the cleanup of interrupted attempts looks up names in it.
+	// The old tree stays meanwhile, because the cleanup of interrupted attempts looks up names in
+	// it.
 	fresh := tree + ".new"
 	stale := tree + ".old"
 	if err := os.MkdirAll(home, 0o700); err != nil {

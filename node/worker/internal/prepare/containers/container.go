@@ -21,8 +21,8 @@ import (
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layer"
 )
 
-// Hook wraps jobs in their containers, and lets other jobs start their own. It must follow the hooks
-// that add variables or mounts.
+// Hook wraps jobs in their containers, and lets other jobs start their own. It must follow the
+// hooks that add variables or mounts.
 type Hook struct {
 	*hook.Node
 	accounts *accounts.Hook

@@ -48,15 +48,15 @@ type tree struct {
 	root, original string
 	mark           string // identifies the directory at original
 	own            bool   // the job's user registered it
-	// reachable is set if the job's account can enter root by its path. Otherwise a parent directory
-	// is private, and only a mount can provide it.
+	// reachable is set if the job's account can enter root by its path. Otherwise a parent
+	// directory is private, and only a mount can provide it.
 	reachable bool
 	// anchor is where the job sees root. Links to the dataset point there.
 	anchor string
 
 	layer *layer.Layer // nil if the machine cannot mount one
-	// Without a layer, covers are the mounts that hide the credential files below root, and noMount is
-	// the reason if the job cannot have those either.
+	// Without a layer, covers are the mounts that hide the credential files below root, and noMount
+	// is the reason if the job cannot have those either.
 	covers  []executor.Mount
 	noMount error
 }

@@ -156,8 +156,8 @@ func (v *provision) originalPath(ctx context.Context, d *dataset) (target string
 	return ""
 }
 
-// mayCreateInContainer reports whether a runtime is certain to accept a mount target. It has no trial,
-// and cannot create one in a directory of the host that is closed to the user.
+// mayCreateInContainer reports whether a runtime is certain to accept a mount target. It has no
+// trial, and cannot create one in a directory of the host that is closed to the user.
 func (v *provision) mayCreateInContainer(target string) bool {
 	return !strings.ContainsAny(target, ":,") && v.o.Job.Account.Try(func() error { return os.MkdirAll(target, 0o755) }) == nil
 }
@@ -175,8 +175,8 @@ func hasFiles(dir string) bool {
 // privatePath returns the anchor of a dataset that cannot have its original path.
 func (v *provision) privatePath(d *dataset) string { return v.viewFor("dataset", []string{d.Tree}) }
 
-// keepHubToken lets users stay signed in to a hub whose cache they have registered. The token lies in
-// that directory, but is in no version of it.
+// keepHubToken lets users stay signed in to a hub whose cache they have registered. The token lies
+// in that directory, but is in no version of it.
 func (v *provision) keepHubToken(d *dataset) {
 	if d.layer != nil && d.own && d.Hub != "" && d.anchor == d.root && slices.Contains(d.lease.Withheld, "token") {
 		token := filepath.Join(d.root, "token")

@@ -20,8 +20,8 @@ import (
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 )
 
-// The functions in this file create the mount points and links of datasets with relative paths. They
-// run with the permissions of the job's account.
+// The functions in this file create the mount points and links of datasets with relative paths.
+// They run with the permissions of the job's account.
 
 // viewsDir, in an account's directory for downloads, holds directories that combine datasets with
 // other files. Runs share them, and what a run adds to one is kept for the next.
@@ -94,8 +94,8 @@ func (v *provision) placeIn(run, dir string, points []point) error {
 	return nil
 }
 
-// mounted reports whether a dataset is mounted at its relative path. A subdirectory is linked to the
-// anchor, and so is an original without a layer, so that links out of them still resolve.
+// mounted reports whether a dataset is mounted at its relative path. A subdirectory is linked to
+// the anchor, and so is an original without a layer, so that links out of them still resolve.
 func (d *dataset) mounted() bool {
 	return d.noMount == nil && d.Sub == "" && (d.layer != nil || !d.lease.Original)
 }

@@ -21,8 +21,8 @@ import (
 )
 
 // The libraries have one cache, and their further downloads should outlast a run. A job therefore
-// gets a view, which has the directories of its datasets with links to their files, and links to the
-// rest of the account's own cache.
+// gets a view, which has the directories of its datasets with links to their files, and links to
+// the rest of the account's own cache.
 
 // maxBookkeeping is the maximum size of a file that a view gets a copy of.
 const maxBookkeeping = 64 << 10
@@ -221,7 +221,8 @@ func writeCached(dir string, entries []cached) error {
 	return nil
 }
 
-// writeDurably syncs a file of a view. A view has downloads, so it is not made again after a reboot.
+// writeDurably syncs a file of a view. A view has downloads, so it is not made again after a
+// reboot.
 func writeDurably(root *os.Root, c cached) error {
 	f, err := root.OpenFile(c.name, os.O_WRONLY|os.O_CREATE, 0o644)
 	if err != nil {

@@ -23,8 +23,8 @@ var activateScript string
 // maxVariablesFile limits how much is read of a file with conda's variables.
 const maxVariablesFile = 1 << 20
 
-// inspect describes the environment at dir in files. visible translates the paths in a text to those
-// that the job sees.
+// inspect describes the environment at dir in files. visible translates the paths in a text to
+// those that the job sees.
 func inspect(files *envtree.Environment, dir string, conda bool, visible func(string) string) pythonEnvironment {
 	e := pythonEnvironment{dir: visible(dir), conda: conda, base: files.Has(dir + "/condabin")}
 	step := func(command, argument string) {
@@ -51,8 +51,8 @@ func inspect(files *envtree.Environment, dir string, conda bool, visible func(st
 	return e
 }
 
-// condaVariables returns the variables of an environment's packages, and those that "conda env config
-// vars" has stored. Files that are missing or malformed add none.
+// condaVariables returns the variables of an environment's packages, and those that "conda env
+// config vars" has stored. Files that are missing or malformed add none.
 func condaVariables(files *envtree.Environment, dir string) map[string]string {
 	var state struct {
 		Variables map[string]string `json:"env_vars"`

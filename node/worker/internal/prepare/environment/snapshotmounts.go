@@ -24,7 +24,8 @@ import (
 )
 
 // mountSnapshots adds the mounts that show copies at their original paths, and returns a relocation
-// for each copy. If this machine cannot do that, it leaves the job unchanged and returns the reason.
+// for each copy. If this machine cannot do that, it leaves the job unchanged and returns the
+// reason.
 func (h *Hook) mountSnapshots(ctx context.Context, o hook.Request, copies []copied, provided *snapshots) ([]*envtree.Relocation, error) {
 	if h.CheckMounts == nil {
 		return nil, errors.ErrUnsupported
@@ -104,8 +105,8 @@ func (s source) mount(name, target string) executor.Mount {
 	return executor.Mount{Source: filepath.Join(s.dir, name), Target: target, ReadOnly: s.layers == nil}
 }
 
-// writable returns the layer l over dir as a source. If err says that the machine cannot mount it, it
-// returns dir itself, and records the remedy for a job that fails.
+// writable returns the layer l over dir as a source. If err says that the machine cannot mount it,
+// it returns dir itself, and records the remedy for a job that fails.
 func (h *Hook) writable(o hook.Request, in fsm.Input, dir string, l *layer.Layer, err error) (source, error) {
 	if err == nil {
 		return source{l.Dir, l.Mounts}, nil
@@ -117,8 +118,8 @@ func (h *Hook) writable(o hook.Request, in fsm.Input, dir string, l *layer.Layer
 	return source{dir: dir}, h.Remark(&o.Attempt, func(r *outcome.Remarks) { r.ReadOnly = slices.Compact(append(r.ReadOnly, remedy)) })
 }
 
-// protectOriginal puts layers over an environment of which this machine has no copy, as with a shared
-// home. If it cannot protect the environment at all, it returns the reason.
+// protectOriginal puts layers over an environment of which this machine has no copy, as with a
+// shared home. If it cannot protect the environment at all, it returns the reason.
 func (h *Hook) protectOriginal(ctx context.Context, o hook.Request, in fsm.Input, provided *snapshots) error {
 	var e *envtree.Environment
 	if err := o.Job.Account.Try(func() (err error) { e, err = envtree.Inspect("/", in.Path); return err }); err != nil {
@@ -156,7 +157,8 @@ type mountTarget struct {
 }
 
 // targetsOf returns the mount targets for all names of a prefix. It must run with the job's
-// permissions. A snapshot may hide another environment, but nothing that the system or the run needs.
+// permissions. A snapshot may hide another environment, but nothing that the system or the run
+// needs.
 func (h *Hook) targetsOf(o hook.Request, prefix envtree.Prefix) ([]mountTarget, error) {
 	var targets []mountTarget
 	for _, name := range prefix.Names() {

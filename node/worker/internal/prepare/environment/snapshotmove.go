@@ -68,7 +68,8 @@ func (h *Hook) relocateSnapshot(ctx context.Context, o hook.Request, c copied, w
 		if err == nil {
 			err = move.Write(ctx, filepath.Join(staging, filepath.Base(dir)), func(size int64) { archive.Progress(ctx, archive.ReadingTime(size)) })
 		}
-		// Only its account may enter the directory. From here on the node must not trust the content.
+		// Only its account may enter the directory. From here on the node must not trust the
+		// content.
 		if err == nil && whole && o.Person != nil {
 			err = errors.Join(os.Chmod(staging, 0o500), os.Lchown(staging, int(o.Person.UID), int(o.Person.GID)))
 		}

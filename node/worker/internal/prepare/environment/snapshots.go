@@ -177,7 +177,8 @@ func (s snapshots) addLibraries(env map[string]string) {
 	}
 }
 
-// followMove points the links in a job's copy of the code, such as .venv, to a relocated environment.
+// followMove points the links in a job's copy of the code, such as .venv, to a relocated
+// environment.
 func followMove(job executor.Job, move *envtree.Relocation) error {
 	for _, dir := range slices.Compact([]string{job.Dir, cmp.Or(hook.EnvMap(job.Env)[hook.CodeRootVariable], job.Dir)}) {
 		entries, _ := os.ReadDir(dir) // the job reports a directory that it cannot enter

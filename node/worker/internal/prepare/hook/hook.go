@@ -1,6 +1,6 @@
 // Package hook defines how the parts of a run are prepared. A hook reads a [Request], and returns
-// what it adds to the job as a [Result]. It takes part in the phases whose interfaces it implements,
-// which run in the order of this file.
+// what it adds to the job as a [Result]. It takes part in the phases whose interfaces it
+// implements, which run in the order of this file.
 package hook
 
 import (
@@ -172,11 +172,11 @@ type Trees interface {
 
 // Servers knows which of this machine's file servers do not respond.
 type Servers interface {
-	// Silent returns the mounts that do not respond, of those that some paths depend on, or with nil
-	// of all.
+	// Silent returns the mounts that do not respond, of those that some paths depend on, or with
+	// nil of all.
 	Silent(ctx context.Context, paths []string) []string
-	// Blocks reports whether an experiment needs such a mount, and if so has its attempts withdrawn.
-	// If its start is stuck, any silent mount is taken for the cause.
+	// Blocks reports whether an experiment needs such a mount, and if so has its attempts
+	// withdrawn. If its start is stuck, any silent mount is taken for the cause.
 	Blocks(ctx context.Context, e *fsm.Experiment, s *fsm.Spec, stuck bool) bool
 }
 

@@ -46,8 +46,9 @@ type Placement struct {
 	Mount   *executor.Mount // nil if Visible is this machine's own path
 }
 
-// Visible returns the path at which the job sees a path in its run directory. Hooks need it only for
-// paths that they write into files; the job's command, variables and directory are translated last.
+// Visible returns the path at which the job sees a path in its run directory. Hooks need it only
+// for paths that they write into files; the job's command, variables and directory are translated
+// last.
 func (o Request) Visible(path string) string {
 	return layout.ReplacePaths(path, o.Place.Real, o.Place.Visible)
 }

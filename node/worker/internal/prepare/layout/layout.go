@@ -307,8 +307,9 @@ func (l *Layout) DataFor(a *account.Account, common string) (string, error) {
 	return own, nil
 }
 
-// LinkData makes the data of a kit visible as ./data, where its datasets look for it and put what they download: the first kit's that has any.
-// One without gets nothing written into it: this machine's runs share a directory beside theirs then.
+// LinkData makes the data of a kit visible as ./data, where its datasets look for it and put what
+// they download: the first kit's that has any. One without gets nothing written into it: this
+// machine's runs share a directory beside theirs then.
 func (l *Layout) LinkData(as *account.Account, dir string, kits ...string) error {
 	there := false
 	data := filepath.Join(filepath.Dir(l.runs), "data")

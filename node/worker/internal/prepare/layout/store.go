@@ -71,7 +71,8 @@ func (s *Store) Lock(digest string) (unlock func()) {
 	return m.Unlock
 }
 
-// Home is the directory of all that belongs to a tree, also while it is unpacked: whoever deletes it waits for the lock.
+// Home is the directory of all that belongs to a tree, also while it is unpacked: whoever deletes
+// it waits for the lock.
 func (s *Store) Home(digest string) string { return filepath.Join(s.Dir, filepath.Base(digest)) }
 
 // Drop deletes the trees that no experiment needs any more.

@@ -14,8 +14,8 @@ import (
 	"github.com/deveronica/cvlab/node/worker/internal/outcome"
 )
 
-// announce says that a dataset's original was not changed, and how to change it. written and removed
-// are results of exampleOf.
+// announce says that a dataset's original was not changed, and how to change it. written and
+// removed are results of exampleOf.
 func (h *Hook) announce(a *fsm.Attempt, p places.Place, written, removed string) error {
 	if a == nil || written+removed == "" {
 		return nil

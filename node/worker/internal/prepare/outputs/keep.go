@@ -182,8 +182,8 @@ func findInstalled(entries []entry) map[string]bool {
 	return installed
 }
 
-// Unkept returns the directory of a layer that may still have files that the job has written, or "".
-// The state directory must then stay until the run's files are deleted.
+// Unkept returns the directory of a layer that may still have files that the job has written, or
+// "". The state directory must then stay until the run's files are deleted.
 func Unkept(state string, record places.Record) string {
 	for _, p := range record.Places {
 		if entries, err := list(p.Parts(state), false); err != nil || slices.ContainsFunc(entries, entry.isFile) {

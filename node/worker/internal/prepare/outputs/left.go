@@ -39,7 +39,8 @@ type Finder struct {
 // searchTime bounds a search, because a path may lead to a disk that hangs.
 const searchTime = 10 * time.Second
 
-// Find returns what the supervisor has seen. If that may not be all, it adds the result of a search.
+// Find returns what the supervisor has seen. If that may not be all, it adds the result of a
+// search.
 func (f Finder) Find(ctx context.Context) (left fsm.Left) {
 	seen := places.ReadSeen(workdir.State(f.RunDir))
 	if f.Ended && !seen.Final { // the supervisor has died, possibly with its last updates

@@ -152,7 +152,8 @@ func (h *Hook) gatherOverwritten(ctx context.Context, o hook.Request, v fsm.View
 }
 
 // keepObserved leaves only the run's own saves among restored backups, so that it never continues
-// another run. It reports whether a program may resume from a remaining file, and from a removed one.
+// another run. It reports whether a program may resume from a remaining file, and from a removed
+// one.
 func keepObserved(dir string) (hasState, hadOther bool, _ error) {
 	facts, err := takeFacts(dir)
 	if err != nil {

@@ -1,5 +1,5 @@
-// Package resume starts an attempt with the files, checkpoint and arguments that let it continue the
-// earlier ones. It keeps the manifest of a run's inputs, which tells them from its results.
+// Package resume starts an attempt with the files, checkpoint and arguments that let it continue
+// the earlier ones. It keeps the manifest of a run's inputs, which tells them from its results.
 package resume
 
 import (

@@ -28,7 +28,8 @@ import (
 type Restorer interface {
 	// Restore writes a consistent state of a run's files into the new directory into, except for
 	// those that skip selects. The error
-	// wraps fs.ErrNotExist if no machine has the run, and archive.ErrWrite if the destination fails.
+	// wraps fs.ErrNotExist if no machine has the run, and archive.ErrWrite if the destination
+	// fails.
 	Restore(ctx context.Context, run runs.Ref, into string, skip func(path string) bool) (archive.Restored, error)
 }
 
@@ -138,8 +139,8 @@ func (h *Hook) gather(ctx context.Context, o hook.Request, res *start) error {
 	})
 }
 
-// lacksOriginal returns the error for a continuation that has found no files. Unlike a retry, it was
-// not submitted to train from the beginning.
+// lacksOriginal returns the error for a continuation that has found no files. Unlike a retry, it
+// was not submitted to train from the beginning.
 func lacksOriginal(o hook.Request, original *fsm.Attempt, x *inherited) error {
 	why := message.All(describe(x.omitted, pathsInState))
 	if why.IsZero() {
@@ -211,8 +212,8 @@ func (h *Hook) fetch(ctx context.Context, o hook.Request, old *fsm.Attempt, rank
 	}
 }
 
-// waitUntil returns when an experiment stops waiting for the files of an attempt. It waits no longer
-// than repeating the work would take, and not for a machine that was removed.
+// waitUntil returns when an experiment stops waiting for the files of an attempt. It waits no
+// longer than repeating the work would take, and not for a machine that was removed.
 func waitUntil(v fsm.View, experiment uint64, old *fsm.Attempt) time.Time {
 	if n := v.Node(old.Node); n == nil || n.Removed {
 		return time.Time{}
@@ -314,8 +315,8 @@ func (h *Hook) placeGathered(ctx context.Context, o hook.Request, res *start) er
 }
 
 // offerPrevious sets CVLAB_PREVIOUS_DIR to a directory with the files of the earlier attempts. It
-// cannot be the run directory itself, because scripts copy from one to the other. The attempt starts
-// even if this fails.
+// cannot be the run directory itself, because scripts copy from one to the other. The attempt
+// starts even if this fails.
 func (h *Hook) offerPrevious(ctx context.Context, o hook.Request, res *start) {
 	dir, err := h.previous(ctx, o, res)
 	if err != nil {

@@ -20,18 +20,21 @@ import (
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 )
 
-// Checkpoints brings published checkpoints to this machine, from wherever a whole copy is, and names what is published.
+// Checkpoints brings published checkpoints to this machine, from wherever a whole copy is, and
+// names what is published.
 type Checkpoints interface {
 	checkpoint.Summer
-	// Fetch copies a checkpoint into the directory into, which it makes, and returns when every byte of the copy is what was
-	// published. The copy is nobody else's: what any other process writes elsewhere never changes it. It gives up within
-	// seconds on a machine that says nothing, and takes as long as it needs while bytes come. After an error into may be
-	// there, half filled; the error wraps archive.ErrWrite if the place is to blame and not the checkpoint.
+	// Fetch copies a checkpoint into the directory into, which it makes, and returns when every
+	// byte of the copy is what was published. The copy is nobody else's: what any other process
+	// writes elsewhere never changes it. It gives up within seconds on a machine that says nothing,
+	// and takes as long as it needs while bytes come. After an error into may be there, half
+	// filled; the error wraps archive.ErrWrite if the place is to blame and not the checkpoint.
 	Fetch(ctx context.Context, k fsm.Checkpoint, into string) error
 }
 
-// resume brings the newest published checkpoint of the experiment that can be read whole to the attempt's own directory and tells
-// the job where it is. What is damaged or cannot be reached is passed over; if nothing is left, the attempt begins anew.
+// resume brings the newest published checkpoint of the experiment that can be read whole to the
+// attempt's own directory and tells the job where it is. What is damaged or cannot be reached is
+// passed over; if nothing is left, the attempt begins anew.
 func (h *Hook) resume(ctx context.Context, o hook.Request, res *start) error {
 	job := o.Job
 	if o.Attempt.Number <= 1 || h.checkpoints == nil || res.inherited.fresh {
@@ -60,7 +63,8 @@ var withoutCheckpoint = message.Causes[bool]{
 	"job.checkpoints_unusable":    true,
 }
 
-// fetchNewest tries the checkpoints that the attempt may go on from. It gives where the copy is, "" for none.
+// fetchNewest tries the checkpoints that the attempt may go on from. It gives where the copy is, ""
+// for none.
 func (h *Hook) fetchNewest(ctx context.Context, o hook.Request, dir string, res *start) (at string, from *fsm.Resumed, err error) {
 	list, must, err := h.origins(ctx, o, &res.inherited)
 	if err != nil {
@@ -93,8 +97,8 @@ func (h *Hook) fetchNewest(ctx context.Context, o hook.Request, dir string, res 
 	return "", nil, makePlace(dir)
 }
 
-// origins gives the checkpoints to try, newest first. Of a gang rank 0 decides, with its Start: the others go on from the same
-// one, must, or not at all.
+// origins gives the checkpoints to try, newest first. Of a gang rank 0 decides, with its Start: the
+// others go on from the same one, must, or not at all.
 func (h *Hook) origins(ctx context.Context, o hook.Request, x *inherited) (list []*fsm.Checkpoint, must *fsm.Resumed, err error) {
 	v, a, err := o.Decided(ctx, h.Replica)
 	if err != nil {
@@ -118,7 +122,8 @@ func (h *Hook) origins(ctx context.Context, o hook.Request, x *inherited) (list 
 	return list, must, nil
 }
 
-// fetchCheckpoint brings one checkpoint here, or says why that one cannot be used. An error means that none should be tried.
+// fetchCheckpoint brings one checkpoint here, or says why that one cannot be used. An error means
+// that none should be tried.
 func (h *Hook) fetchCheckpoint(ctx context.Context, token fsm.Token, k *fsm.Checkpoint, into string) (why, err error) {
 	begun := time.Now()
 	err = h.checkpoints.Fetch(ctx, *k, into)

@@ -27,7 +27,8 @@ const searchTime = 15 * time.Second
 // worthSaving is the run time after which a program may be expected to have saved somewhere.
 const worthSaving = 5 * time.Minute
 
-// findOutside returns the outside files that earlier attempts may have written, and notes any doubt.
+// findOutside returns the outside files that earlier attempts may have written, and notes any
+// doubt.
 func (h *Hook) findOutside(ctx context.Context, o hook.Request, risk resume.Risk, known *resume.Checkpoints, res *start) []resume.File {
 	s := h.searchOf(o, risk.Period, res)
 	if known.AreUnknown() && res.Resumed == nil && risk.Worked >= worthSaving {

@@ -15,8 +15,9 @@ import (
 )
 
 // editorMounts gives a run its own server directories of VS Code and its forks. They reuse any live
-// server that such a directory names, even one outside the run, and no variable moves it. Extensions
-// and settings stay shared. Only root mounts them, because a user namespace would disable sudo.
+// server that such a directory names, even one outside the run, and no variable moves it.
+// Extensions and settings stay shared. Only root mounts them, because a user namespace would
+// disable sudo.
 func (h *Hook) editorMounts(ctx context.Context, o hook.Request, home string) (list []executor.Mount) {
 	if o.Person == nil || !filepath.IsAbs(home) {
 		return nil

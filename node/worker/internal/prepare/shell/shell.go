@@ -69,7 +69,8 @@ func (h *Hook) Prestart(ctx context.Context, o hook.Request) (hook.Result, error
 		"CVLAB_KEPT_VARIABLES": keptVariables(env, h.Accounts.LoginOf(ctx, o.Person), o.Spec.Env),
 		"TMUX_TMPDIR":          sockets,
 		"SCREENDIR":            filepath.Join(sockets, "screen"),
-		// In a shared directory, a run loads the build of other code, or waits for a dead run's lock.
+		// In a shared directory, a run loads the build of other code, or waits for a dead run's
+		// lock.
 		"TORCH_EXTENSIONS_DIR": cmp.Or(env["TORCH_EXTENSIONS_DIR"], filepath.Join(dir, "torch_extensions")),
 	}}
 	res.Declare(places.Temporary, sockets)
