@@ -59,3 +59,24 @@ func TestVenvsLastUntilAReboot(t *testing.T) {
 		t.Error("the environment of other code is gone")
 	}
 }
+
+// The cleanup of interrupted attempts needs the old tree until a new one has replaced it.
+func TestFailedReplacementKeepsTheOldTree(t *testing.T) {
+	dir := t.TempDir()
+	must(t, hookIn(dir, "first", &shelf{}).unpack(t.Context(), "d1"))
+	source := &shelf{}
+	c := hookIn(dir, "second", source)
+	tree := c.store.path("d1")
+	source.during = func() { must(t, os.MkdirAll(tree+".old/in the way", 0o700)) }
+	if err := c.unpack(t.Context(), "d1"); err == nil {
+		t.Fatal("the rename has not failed")
+	}
+	if !fsutil.Exists(filepath.Join(tree, "train.py")) {
+		t.Error("the old tree is gone")
+	}
+	source.during = nil
+	must(t, c.unpack(t.Context(), "d1"))
+	if source.times != 2 {
+		t.Errorf("the tree was unpacked %d times in the second boot, want 2", source.times)
+	}
+}
