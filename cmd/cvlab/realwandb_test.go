@@ -4,6 +4,7 @@ package main
 
 import (
 	"compress/gzip"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -46,7 +47,14 @@ func (s *wandbService) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case strings.HasSuffix(r.URL.Path, "/file_stream") && strings.Contains(body, "wandb-history.jsonl") && strings.Contains(body, "val/acc"):
 		s.uploaded.Store(true)
 	case strings.Contains(body, "upsertBucket"):
-		response = `{"data": {"upsertBucket": {"bucket": {"id": "1", "name": "a", "displayName": "a", "project": {"name": "vision", "entity": {"name": "lab"}}}}}}`
+		// The name is the run's ID. With another one, the package would use two directories.
+		var request struct{ Variables struct{ Name string } }
+		if err := json.Unmarshal(data, &request); err != nil {
+			http.Error(w, err.Error(), http.StatusBadRequest)
+			return
+		}
+		const run = `{"id": "1", "name": %q, "displayName": "a", "project": {"name": "vision", "entity": {"name": "lab"}}}`
+		response = fmt.Sprintf(`{"data": {"upsertBucket": {"bucket": `+run+`}}}`, request.Variables.Name)
 	case strings.Contains(body, "createRunFiles"):
 		response = `{"data": {"createRunFiles": {"runID": "1", "uploadHeaders": [], "files": []}}}`
 	case strings.Contains(body, "viewer"):
@@ -169,7 +177,8 @@ func TestRealWandb(t *testing.T) {
 		finish(t, id)
 		got := "\n" + strings.Join(curvesOf(t, other, id), "\n")
 		t.Log(got)
-		for _, want := range []string{"train_mse: 6 to 11 ", "val_mse: 3 to 11 ", "tensor: 1 to 11 = 1.5", "train/loss: 4 to 8 ", "eval/loss: 2 to 8 "} {
+		// Each W&B run is a training.
+		for _, want := range []string{"#1/train_mse: 6 to 11 ", "#1/val_mse: 3 to 11 ", "#1/tensor: 1 to 11 = 1.5", "#2/train/loss: 4 to 8 ", "#2/eval/loss: 2 to 8 "} {
 			if !strings.Contains(got, "\n"+want) {
 				t.Errorf("%q is missing", want)
 			}
