@@ -179,7 +179,6 @@ def install(module: ModuleType) -> None:
         with guard:
             training.loaded(optimizer, state)
 
-    @untraced
     def after_creation(optimizer: Any) -> None:
         with guard:
             training.of(optimizer)
@@ -214,6 +213,8 @@ def install(module: ModuleType) -> None:
         return load_state_dict
 
     def watch_creation(plain: Any) -> Any:
+        # The compiler skips PyTorch's own constructors, and fails if a wrapper leads it into one.
+        @untraced
         def create(self: Any, *args: Any, **kwargs: Any) -> None:
             plain(self, *args, **kwargs)
             after_creation(self)
