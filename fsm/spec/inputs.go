@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"golang.org/x/text/unicode/norm"
 
@@ -129,9 +130,20 @@ func FormatDataset(in fsm.Input) string {
 		text += "@" + strconv.Itoa(in.Version)
 	}
 	if in.Sub != "" {
-		text += ":" + in.Sub
+		text += ":" + untrimmable(in.Sub)
 	}
-	return text + "=" + in.Path
+	return text + "=" + untrimmable(in.Path)
+}
+
+// untrimmable spells a clean path so that it neither begins nor ends with a space.
+func untrimmable(name string) string {
+	if strings.TrimLeftFunc(name, unicode.IsSpace) != name {
+		name = "./" + name
+	}
+	if strings.TrimRightFunc(name, unicode.IsSpace) != name {
+		name += "/"
+	}
+	return name
 }
 
 // DatasetRef returns OWNER/NAME, or NAME if the input has no owner yet.

@@ -16,6 +16,7 @@ func TestParseDataset(t *testing.T) {
 		"ana@example.org/pets@3":     "ana@example.org/pets@3=data/pets",
 		"coco:train/2017/=/mnt/a=b":  "coco:train/2017=/mnt/a=b",
 		"\u1100\u1161=../data sets/": "가=../data sets",
+		"pets:old /=./ a b /":        "pets:old /=./ a b /",
 		"":                           "input.not_dataset",
 		"a b":                        "input.not_dataset",
 		"pets/":                      "input.not_dataset",
