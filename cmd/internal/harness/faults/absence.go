@@ -20,11 +20,12 @@ type absence struct {
 	work  *workload.Jobs
 	slack time.Duration // as in bed
 
-	m           *lab.Node
-	jobs        []uint64
-	attempts    map[uint64]int // at the cut
-	pids        map[uint64]int
-	cut, healed time.Duration // since boot
+	m        *lab.Node
+	jobs     []uint64
+	attempts map[uint64]int // at the cut
+	pids     map[uint64]int
+	// The worker was cut off between connected and cut. These times count from the boot.
+	connected, cut, healed time.Duration
 }
 
 func (b *bed) newAbsence(ctx context.Context, m *lab.Node, jobs int) *absence {
@@ -40,7 +41,13 @@ func (b *bed) newAbsence(ctx context.Context, m *lab.Node, jobs int) *absence {
 
 // leave cuts the worker off all others.
 func (a *absence) leave(ctx context.Context) {
-	a.l.Must(a.m.Isolate(ctx, a.l.Except(a.m)...))
+	a.cutOff(func() error { return a.m.Isolate(ctx, a.l.Except(a.m)...) })
+}
+
+// cutOff begins the absence with a fault, which may take seconds on a busy machine.
+func (a *absence) cutOff(fault func() error) {
+	a.connected = a.work.Uptime()
+	a.l.Must(fault())
 	a.cut = a.work.Uptime()
 }
 
@@ -74,7 +81,7 @@ func (a *absence) notEarly(d api.Detail, booted time.Time) error {
 	case d.Attempts[i].EndedAt == nil:
 		return fmt.Errorf("experiment %d restarted on another node while attempt %d was open", d.ID, d.Attempts[i].Number)
 	}
-	earliest := booted.Add(a.cut - shortLease/3 + leaseWait)
+	earliest := booted.Add(a.connected - shortLease/3 + leaseWait)
 	if early := earliest.Sub(*cmp.Or(d.Attempts[i].GivenUpAt, d.Attempts[i].EndedAt)); early > 0 {
 		return fmt.Errorf("attempt %d of experiment %d expired %v too early", d.Attempts[i].Number, d.ID, early.Round(time.Millisecond))
 	}

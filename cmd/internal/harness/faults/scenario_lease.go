@@ -107,7 +107,8 @@ func changingLeaders(ctx context.Context, b *bed, _ times) {
 	}
 	for _, id := range a.jobs {
 		late := *a
-		late.cut = last + shortLease/5 // no leader that came after the last kill may count from before it
+		// No leader that came after the last kill may count from before it.
+		late.connected = last + shortLease/5
 		late.requeued(ctx, id)
 		h := b.jobs.History()
 		first := slices.IndexFunc(h, func(s history.Event) bool { return s.Experiment == id && s.Attempt > a.attempts[id] })
@@ -155,8 +156,7 @@ func staleLeader(ctx context.Context, b *bed, _ times) {
 	b.checker.requeues = true
 	a := b.newAbsence(ctx, b.nodes.workers(ctx, 1)[0], 2)
 	leads, _ := b.l.Leader(ctx)
-	b.Must(a.m.Isolate(ctx, b.l.Except(a.m, leads)...))
-	a.cut = b.jobs.Uptime()
+	a.cutOff(func() error { return a.m.Isolate(ctx, b.l.Except(a.m, leads)...) })
 	goOn := b.nodes.freeze(leads)
 	defer goOn()
 	for _, id := range a.jobs {

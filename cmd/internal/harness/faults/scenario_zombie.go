@@ -25,8 +25,7 @@ import (
 func zombie(ctx context.Context, b *bed, _ times) {
 	b.checker.requeues = true
 	a := b.newAbsence(ctx, b.nodes.workers(ctx, 1)[0], 1)
-	b.Must(a.m.Kill())
-	a.cut = b.jobs.Uptime()
+	a.cutOff(a.m.Kill)
 	a.requeued(ctx, a.jobs[0])
 	b.speakFor(ctx, a.m, a.jobs[0])
 	b.l.Restart(a.m)
