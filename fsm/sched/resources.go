@@ -37,33 +37,45 @@ func (m *machine) reservedWithout(gone []*run) (sum fsm.Resources) {
 	return sum
 }
 
-// claimed describes the resource claims on a machine that bind a need.
-type claimed struct {
-	amount      fsm.Resources
-	experiments []uint64
-	awaited     []*run
-}
-
-// claimedAgainst sums the claims for which binds returns true. An experiment with several claims,
+// claimedAgainst returns the claims for which binds is true. An experiment with several claims,
 // such as the promised one, counts once.
-func (m *machine) claimedAgainst(binds func(*claim) bool) (all claimed) {
+func (m *machine) claimedAgainst(binds func(*claim) bool) (claims []resourceClaim) {
 	for _, c := range m.resourceClaims {
-		if binds(c.claim) && !slices.Contains(all.experiments, c.experiment.ID) {
-			all.amount = all.amount.Plus(c.experiment.Submission.Spec.Resources())
-			all.experiments, all.awaited = append(all.experiments, c.experiment.ID), append(all.awaited, c.awaited...)
+		isCounted := slices.ContainsFunc(claims, func(o resourceClaim) bool { return o.experiment.ID == c.experiment.ID })
+		if binds(c.claim) && !isCounted {
+			claims = append(claims, c)
 		}
 	}
-	return all
+	return claims
 }
 
 func (n *need) isBarred(c *claim) bool { return n.entry(c) == barred }
 
 // available returns what a run could reserve once some runs are gone, without delaying the
-// experiments with claims.
-func (m *machine) available(c claimed, gone ...*run) fsm.Resources {
-	first := m.Capacity.Minus(m.reservedWithout(gone))
-	later := m.Capacity.Minus(c.amount.Plus(m.reservedWithout(slices.Concat(c.awaited, gone))))
-	return fsm.Resources{CPUs: min(first.CPUs, later.CPUs), Memory: min(first.Memory, later.Memory)}
+// experiments with claims. Each may start before the runs that the others await have ended.
+func (m *machine) available(claims []resourceClaim, gone ...*run) fsm.Resources {
+	least := m.leftBeside(nil, gone)
+	lower := func(r fsm.Resources) {
+		least = fsm.Resources{CPUs: min(least.CPUs, r.CPUs), Memory: min(least.Memory, r.Memory)}
+	}
+	for i := range claims {
+		lower(m.leftBeside(claims[i:i+1], gone))
+	}
+	if len(claims) > 1 {
+		lower(m.leftBeside(claims, gone))
+	}
+	return least
+}
+
+// leftBeside returns what is not reserved once the experiments with claims have started, and some
+// other runs are gone.
+func (m *machine) leftBeside(claims []resourceClaim, gone []*run) fsm.Resources {
+	var claimed fsm.Resources
+	for _, c := range claims {
+		claimed = claimed.Plus(c.experiment.Submission.Spec.Resources())
+		gone = slices.Concat(gone, c.awaited)
+	}
+	return m.Capacity.Minus(claimed.Plus(m.reservedWithout(gone)))
 }
 
 // shortOn returns the cores and memory that the need lacks on a machine now.
@@ -121,8 +133,8 @@ func (v match) onlyShort(n *need) bool { return !v.short.IsZero() && v.hasSlots(
 // runsToEnd returns a minimal set of runs whose end gives a need its cores and memory on a machine,
 // preferring earlier candidates. It reports false if all of them are not enough.
 func (n *need) runsToEnd(m *machine, candidates []*run) ([]*run, bool) {
-	c := m.claimedAgainst(n.isBarred)
-	enough := func(gone []*run) bool { return m.available(c, gone...).Covers(n.resources) }
+	claims := m.claimedAgainst(n.isBarred)
+	enough := func(gone []*run) bool { return m.available(claims, gone...).Covers(n.resources) }
 	if !enough(candidates) {
 		return nil, false
 	}
@@ -225,7 +237,10 @@ func (n *need) holdersOf(v match) (running, waiting []uint64) {
 			running = append(running, r.experiment)
 		}
 	}
-	return running, v.claimedAgainst(n.isBarred).experiments
+	for _, c := range v.claimedAgainst(n.isBarred) {
+		waiting = append(waiting, c.experiment.ID)
+	}
+	return running, waiting
 }
 
 // shortage describes what a machine has left of the resources that it is short of, and why.

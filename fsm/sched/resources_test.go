@@ -92,6 +92,41 @@ func TestUrgentExperimentsShareAVictim(t *testing.T) {
 	}
 }
 
+// A second claim that awaits the end of a long run does not free that run's cores for the promise.
+func TestAPromiseKeepsItsCoresBesideAnotherClaim(t *testing.T) {
+	w := newWorld(t)
+	n := gpuNode("gpu1", 2, "RTX", 24*gib)
+	n.Capacity = fsm.Resources{CPUs: 8, Memory: 8 * gib}
+	n.CPUSlots = 3
+	w.join(n)
+	submit := func(s fsm.Spec, cores int, memory uint64) uint64 {
+		s.CPUs = cores
+		s.Memory = memory * gib
+		id := w.submit(s, 1)[0]
+		w.settle()
+		return id
+	}
+	onCPU := func(limit time.Duration) fsm.Spec {
+		s := gang(1, 0)
+		s.TimeLimit = fsm.Duration(limit)
+		return s
+	}
+	submit(onCPU(9*time.Hour), 2, 8)
+	short := submit(limited(1, time.Hour), 0, 0)
+	promised := submit(limited(2, 2*time.Hour), 4, 0)
+	if p := w.state.View().Promise(); p == nil || p.Experiment != promised {
+		t.Fatalf("the promise is %+v", p)
+	}
+	w.by = "bob"
+	submit(onCPU(10*time.Minute), 0, 8) // it is first in the queue, and claims the memory
+	submit(onCPU(20*time.Hour), 4, 0)
+	w.end(short, fsm.ClassCompleted)
+	w.settle()
+	if w.current(promised) == nil {
+		t.Errorf("it still waits: %s", sched.Reason(w.input(), promised))
+	}
+}
+
 func TestPromisesAreKeptWithReservations(t *testing.T) {
 	checkPromises(t, drawReservingLab, (*busyLab).reserveSome)
 }
