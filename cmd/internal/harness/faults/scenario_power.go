@@ -125,7 +125,7 @@ func hasCopy(m *lab.Node, id uint64, name string) bool {
 // returns the previous queue. It never returns an empty one.
 func minorityFirst(ctx context.Context, b *bed, _ times) {
 	b.checker.requeues = true
-	id := b.jobs.Start(ctx, "", 1200, 0)
+	id := b.jobs.Start(ctx, "", workload.UntilStopped, 0)
 	b.nodes.powerOff(ctx, b.l.Nodes...)
 	first, rest := b.l.Nodes[0], b.l.Nodes[1:]
 	b.nodes.powerOn(first)

@@ -43,8 +43,10 @@ func dyingLeader(ctx context.Context, b *bed, t times) {
 				b.Must(err)
 			}
 		}
-		deaths := b.nodes.supervise(ctx, care{pause: 100 * time.Millisecond, setting: failpoint(step, 6)}, func() { b.sendTwice(ctx, t.keys/2) })
-		if deaths < t.keys/20 {
+		var keys int
+		send := func() { keys = b.sendTwice(ctx, t.keys/2) }
+		deaths := b.nodes.supervise(ctx, care{pause: 100 * time.Millisecond, setting: failpoint(step, 6)}, send)
+		if deaths < keys/10 {
 			b.Must(fmt.Errorf("only %d leaders died when a change was %s", deaths, step))
 		}
 		for _, m := range b.l.Nodes {
@@ -54,11 +56,13 @@ func dyingLeader(ctx context.Context, b *bed, t times) {
 	}
 }
 
-// sendTwice submits under n keys, some at a time, each until it is acknowledged and then once more.
-func (b *bed) sendTwice(ctx context.Context, n int) {
+// sendTwice submits under n keys, each until it is acknowledged and then once more. It returns how
+// many it has used, which is fewer if the time of a long form runs out.
+func (b *bed) sendTwice(ctx context.Context, n int) (keys int) {
+	least := min(n, shortForm().keys/2)
 	c := b.l.FailoverClient(b.l.Nodes[0])
 	client, _ := b.clients.NewClient()
-	for range n {
+	for ; keys < least || b.more(keys, n); keys++ {
 		r := b.clients.WithKey(workload.Held())
 		began := time.Now()
 		for range 2 {
@@ -66,6 +70,7 @@ func (b *bed) sendTwice(ctx context.Context, n int) {
 		}
 		b.got.add(time.Since(began))
 	}
+	return keys
 }
 
 // dyingWorker is F09. The job runs once, or the attempt is replaced; never two, never none for a
@@ -118,7 +123,7 @@ func (b *bed) lose(ctx context.Context, daemonToo bool) {
 	b.checker.requeues = true
 	_, others := b.l.Leader(ctx)
 	m := others[0]
-	id := b.jobs.Start(ctx, m.Name, 1200, 3)
+	id := b.jobs.Start(ctx, m.Name, workload.UntilStopped, 3)
 	pid := b.jobs.History().Newest(id).PID
 	if daemonToo {
 		b.Must(m.Kill())

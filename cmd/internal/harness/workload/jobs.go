@@ -38,6 +38,10 @@ type Jobs struct {
 	tracked []uint64
 }
 
+// UntilStopped is the lifetime in seconds of a witness that StopAll ends. It exceeds the longest
+// scenario, because an exit that follows a lease's warning would count as an interruption.
+const UntilStopped = 4 * 60 * 60
+
 // NewJobs returns jobs that are submitted through clients and run the executable self.
 func NewJobs(clients *Clients, self string) *Jobs {
 	file := filepath.Join(clients.l.Options.Dir, "history-"+clients.id)
@@ -95,7 +99,7 @@ func (j *Jobs) Start(ctx context.Context, device string, seconds float64, code i
 // the check.
 func (j *Jobs) StartOnEveryNode(ctx context.Context) {
 	for i, m := range j.l.Nodes {
-		j.Start(ctx, m.Name, 1200, i)
+		j.Start(ctx, m.Name, UntilStopped, i)
 	}
 }
 
@@ -119,7 +123,7 @@ func (j *Jobs) StartMovable(ctx context.Context, m *lab.Node, n int) (ids []uint
 		j.l.Mustf(c.Drain(ctx, o.Name), "place jobs on %s", m.Name)
 	}
 	for i := range n {
-		ids = append(ids, j.Start(ctx, "cpu", 1200, i))
+		ids = append(ids, j.Start(ctx, "cpu", UntilStopped, i))
 	}
 	for _, o := range j.l.Except(m) {
 		j.l.Mustf(c.Resume(ctx, o.Name), "place jobs on %s", m.Name)
