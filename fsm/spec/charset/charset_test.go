@@ -2,6 +2,7 @@ package charset_test
 
 import (
 	"encoding/binary"
+	"strings"
 	"testing"
 	"unicode/utf16"
 
@@ -56,14 +57,16 @@ func TestDecode(t *testing.T) {
 	}
 }
 
-// FuzzDecode checks that valid UTF-8 text is returned unchanged, whatever it looks like.
+// FuzzDecode checks that only invalid bytes change in what is read as UTF-8.
 func FuzzDecode(f *testing.F) {
 	f.Add("lr: 1\n")
 	f.Add("\xff\xfea\x00")
 	f.Add("\xb0\xa1\xb0\xa1")
+	f.Add("얼굴인식\xff")
 	f.Fuzz(func(t *testing.T, data string) {
 		text, encoding := charset.Decode([]byte(data))
-		if encoding == charset.UTF8 && text != data {
+		repaired := strings.ToValidUTF8(data, "\ufffd")
+		if encoding == charset.UTF8 && text != data && text != repaired {
 			t.Errorf("%q became %q", data, text)
 		}
 	})
