@@ -41,9 +41,10 @@ func (p runner) once(ctx context.Context, f *faultLab, s scenario, v *verdict, r
 	if !p.end.IsZero() {
 		limit += max(0, time.Until(p.end))
 	}
-	// These counts do not stop at the end, and their long form takes longer than scenarioLimit.
+	// The sweep does not stop at the end, and its long form takes longer than scenarioLimit.
 	if short := shortForm(); limit < 4*scenarioLimit {
-		p.times.keys, p.times.sweep, p.times.sweepKills = short.keys, short.sweep, short.sweepKills
+		p.times.sweep = short.sweep
+		p.times.sweepKills = short.sweepKills
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, errors.New("the scenario timed out"))
 	defer cancel()
