@@ -2,6 +2,7 @@ package sched_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -11,7 +12,8 @@ import (
 )
 
 // For any running and pending work, no user or project is assigned more GPUs than its limit allows,
-// and the plan is final. Work that started before a limit was set continues.
+// and the plan is final unless it reorders the queue. Work that started before a limit was set
+// continues.
 func TestPlansKeepToLimits(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := drawWorld(t)
@@ -28,6 +30,7 @@ func TestPlansKeepToLimits(t *testing.T) {
 			w.try(&fsm.Submit{Spec: spec}) // rejected if it could never start
 		}
 		before := w.state.View().GPUsInUse()
+		queue := w.state.View().Queue()
 		w.carry(sched.Make(w.input()).Assignments)
 		view := w.state.View()
 		for s, used := range view.GPUsInUse() {
@@ -35,7 +38,13 @@ func TestPlansKeepToLimits(t *testing.T) {
 				t.Fatalf("%+v uses %d GPUs after %d, and may use %d", s, used, before[s], in.GPUs.Most)
 			}
 		}
-		if again := sched.Make(w.input()); len(again.Assignments) != 0 {
+		// A start raises its user's usage, so another user's experiment may now precede a claim.
+		place := map[uint64]int{}
+		for i, q := range queue {
+			place[q.ID] = i
+		}
+		sameOrder := slices.IsSortedFunc(view.Queue(), func(a, b *fsm.Queued) int { return place[a.ID] - place[b.ID] })
+		if again := sched.Make(w.input()); sameOrder && len(again.Assignments) != 0 {
 			t.Fatalf("the same moment gives %+v more", again.Assignments)
 		}
 	})
