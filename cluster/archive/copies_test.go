@@ -69,7 +69,8 @@ func TestRunIsReadableWithoutItsMachine(t *testing.T) {
 	}
 }
 
-// TestOutputIsWholeAfterARestart: a run goes on printing while its machine's daemon is away, so the copies lack its last lines.
+// TestOutputIsWholeAfterARestart: a run goes on printing while its machine's daemon is away, so
+// the copies lack its last lines.
 func TestOutputIsWholeAfterARestart(t *testing.T) {
 	l := newLab(t, 2, nil)
 	m, other := l.machines["a"], l.machines["b"]
@@ -79,7 +80,8 @@ func TestOutputIsWholeAfterARestart(t *testing.T) {
 	m.stop()
 	m.write(t, runs.Output, "epoch 1\nepoch 2\n")
 	l.finish(m.run)
-	// Whoever has just asked the machine in vain gets the copy, and hears that it may lack something.
+	// Whoever has just asked the machine in vain gets the copy, and hears that it may lack
+	// something.
 	if _, err := other.topo.Pool.Ask(t.Context(), "a", peer.Request{Ask: peer.AskTailed}); err == nil || !other.topo.Pool.IsDown("a") {
 		t.Fatalf("the machine does not count as down: %v", err)
 	}

@@ -149,7 +149,7 @@ func (m *machine) awaitPass(loop passes.Loop) {
 	}
 }
 
-// hold lets a background loop make only the passes that awaitPass asks for, until release is called.
+// hold limits a background loop to the passes that awaitPass asks for, until release is called.
 func (m *machine) hold(loop passes.Loop) (release func()) {
 	m.lab.t.Helper()
 	ctx, cancel := context.WithTimeout(m.lab.t.Context(), patience)
