@@ -102,8 +102,10 @@ func (r *Run) Update(ctx context.Context, now time.Time, complete bool) (changed
 	}
 	for name, s := range r.sources {
 		// A temporary document must not take the place of the output.
-		if s.Document && !s.Complete && !slices.Contains(names, name) {
-			changed, all = true, append(all, r.drop(s, false))
+		wasTemporary := s.Document && !s.Complete && !slices.Contains(names, name)
+		if wasTemporary || formats.IsRetractedJournal(name, names) {
+			changed = true
+			all = append(all, r.drop(s, false))
 		}
 	}
 	if r.needsOutput() || r.past != nil || r.isContinued() {

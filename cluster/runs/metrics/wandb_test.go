@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -145,6 +147,32 @@ func TestWandbRunsInADirectory(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The hook creates the journal after W&B has created its file, and removes it after a failure.
+func TestWandbRunHasOneSourceAtATime(t *testing.T) {
+	p := newPlace(t)
+	expect := func(when, want string) {
+		t.Helper()
+		p.update(true)
+		if diff := cmp.Diff(want, p.brief()); diff != "" {
+			t.Errorf("%s (-want +got)\n%s", when, diff)
+		}
+	}
+	first := wandbRecord(fieldHistory, "_step=0", "loss=3")
+	p.write(someWandb, wandbFile(first))
+	expect("before the journal", "loss: 0=3\n")
+
+	p.write(someJournal, `{"log":{"loss":3},"commit":true}`+"\n"+`{"log":{"loss":2},"commit":true}`+"\n")
+	expect("with the journal", "loss: 0=3 1=2\n")
+
+	if err := os.Remove(filepath.Join(p.dir, someJournal)); err != nil {
+		t.Fatal(err)
+	}
+	p.write(someWandb, wandbFile(first,
+		wandbRecord(fieldHistory, "_step=1", "loss=2"),
+		wandbRecord(fieldHistory, "_step=2", "loss=1")))
+	expect("without the journal", "loss: 0=3 1=2 2=1\n")
 }
 
 // Truncation loses only the last record, and damage only the records of one block.

@@ -70,6 +70,18 @@ func withoutJournaled(files []string) []string {
 	})
 }
 
+// IsRetractedJournal reports whether file is a journal that has given way to a .wandb file among
+// found, the result of MostLikely. The hook removes a journal that it cannot continue.
+func IsRetractedJournal(file string, found []string) bool {
+	_, dir := WandbSource(file)
+	if dir == "" || path.Ext(file) == ".wandb" {
+		return false
+	}
+	return slices.ContainsFunc(found, func(other string) bool {
+		return path.Ext(other) == ".wandb" && path.Base(path.Dir(other)) == dir
+	})
+}
+
 // WandbRunOf returns one name for all files of an online run, which gets a new directory
 // run-TIME-ID each time it resumes. An offline run cannot resume. Other files keep their own name.
 func WandbRunOf(file string) string {
