@@ -70,4 +70,11 @@ func TestFalseGossipStartsAndStopsNothing(t *testing.T) {
 		return seen(victim).State == cluster.Dead
 	})
 	unchanged("dead")
+
+	for _, id := range append([]uint64{waiting}, running...) { // jobs outlive their nodes
+		if _, err := c.Cancel(t.Context(), id, ""); err != nil {
+			t.Fatal(err)
+		}
+		leader.WaitStatus(id, fsm.Cancelled)
+	}
 }
