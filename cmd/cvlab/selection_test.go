@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"io"
 	"os"
+	"os/user"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -198,6 +199,9 @@ func (s selectionLab) change(t *testing.T) {
 }
 
 func (s selectionLab) others(t *testing.T) {
+	account, err := user.Current()
+	s.must(err)
+	admin := account.Username // the node's own token acts under this name
 	waiting := func(u *person) { wantOutput(t, u, 0, say("run --no-code --project lab --after 7 -- true")) }
 	wantOutput(t, s.ana, 0, append(say("run --no-code --project lab --gpus 0 --"), "sleep", "600"), "8")
 	s.waitStatus(s.m, 8, fsm.Running)
@@ -208,10 +212,10 @@ func (s selectionLab) others(t *testing.T) {
 	wantDialog(t, s.ana, "n", 0, say("move 10-11 --mine top"), "Moved 10 past 9", "!Apply")
 	wantDialog(t, s.root, "n", 0, say("tag --mine own"), "tagged: 11", "!Apply")
 	wantDialog(t, s.root, "n", 0, say("tag 9 one"), "tagged: 9", "!Apply")
-	wantDialog(t, s.root, "n", exitFailed, say("cancel 1-11"), "ana: 3 runs (8-10)", "bob: 1 run (7)", "root (you): 1 run (11)", "nothing was changed")
+	wantDialog(t, s.root, "n", exitFailed, say("cancel 1-11"), "ana: 3 runs (8-10)", "bob: 1 run (7)", admin+" (you): 1 run (11)", "nothing was changed")
 	wantDialog(t, s.root, "n", exitFailed, say("delete --user ana lr=0.2"), "ana: 1 run (2)", "nothing was deleted")
 	wantDialog(t, s.root, "n", 0, say("hold --user ana -y"), "held: 9-10", "!Apply")
-	wantOutput(t, s.ana, 0, say("why 9"), "Held by root")
+	wantOutput(t, s.ana, 0, say("why 9"), "Held by "+admin)
 	wantOutput(t, s.root, 0, say("release --project lab"), "released: 9-10", "!Apply")
 
 	// A run that arrives during the question was not confirmed.
@@ -220,10 +224,10 @@ func (s selectionLab) others(t *testing.T) {
 	s.waitStatus(s.m, 8, fsm.Cancelled)
 	s.waitStatus(s.m, 12, fsm.Pending)
 	for _, id := range []int{8, 9} {
-		wantOutput(t, s.ana, 0, say("why %d", id), "cancelled by root")
-		wantOutput(t, s.ana, 0, say("show %d", id), "cancelled by root")
+		wantOutput(t, s.ana, 0, say("why %d", id), "cancelled by "+admin)
+		wantOutput(t, s.ana, 0, say("show %d", id), "cancelled by "+admin)
 	}
-	_, err := s.m.client().Cancel(t.Context(), 12, "maintenance")
+	_, err = s.m.client().Cancel(t.Context(), 12, "maintenance")
 	s.must(err)
-	wantOutput(t, s.bob, 0, say("why 12"), "cancelled by root: maintenance")
+	wantOutput(t, s.bob, 0, say("why 12"), "cancelled by "+admin+": maintenance")
 }

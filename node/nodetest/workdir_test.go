@@ -3,6 +3,7 @@ package nodetest_test
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -59,7 +60,9 @@ func TestAnotherPathIsReported(t *testing.T) {
 	d, got := moveOnce(t, l)
 	local := filepath.Join(l.Nodes[1].DataDir(), "runs/1/work")
 	why := d.Attempts[1].Displaced
-	if !strings.HasPrefix(got, local+"\n") || !strings.Contains(why, local) || !strings.Contains(why, "--data") {
+	// Without root, a note on files that other tests wrote in the home directory may come first.
+	ranLocally := slices.Contains(strings.Split(got, "\n"), local)
+	if !ranLocally || !strings.Contains(why, local) || !strings.Contains(why, "--data") {
 		t.Errorf("the second attempt printed %q and is reported as %q, want %s", got, why, local)
 	}
 }
