@@ -61,18 +61,25 @@ const aimScript = `() => {
 	const at = [r.x + r.width / 2, r.y + r.height / 2];
 	const top = document.elementFromPoint(...at);
 	const before = window.aim?.at;
-	window.aim = { at, isHit: (target) => target === top || find()?.contains(target) };
+	const isHit = (target) => target === top || find()?.contains(target);
+	const hasMoved = () => {
+		const now = e.getBoundingClientRect();
+		const isUnderMouse = now.left <= at[0] && at[0] <= now.right && now.top <= at[1] && at[1] <= now.bottom;
+		return e.checkVisibility() && !isUnderMouse;
+	};
+	window.aim = { at, isHit, hasMoved };
 	if (at.join() !== before?.join()) return "it moves";
 	if (!top) return "it is outside the window";
 	return e.contains(top) || top.contains(e) ? "" : "it is covered by " + top.cloneNode().outerHTML;
 }`
 
-// guardScript returns the place to click. If the target has moved by the time the mouse is pressed,
-// it keeps the click from the page and sets aim.missed.
+// guardScript returns the place to click. If the target has moved by the time the mouse is pressed
+// or released, it keeps the click from the page and sets aim.missed.
 const guardScript = `((aim) => {
 	aim.guard = new AbortController();
 	const options = { capture: true, signal: aim.guard.signal };
 	addEventListener("pointerdown", (e) => (aim.missed = !aim.isHit(e.target)), options);
+	addEventListener("pointerup", () => (aim.missed ||= aim.hasMoved()), options);
 	for (const type of ["pointerdown", "mousedown", "pointerup", "mouseup", "click"]) {
 		addEventListener(type, (e) => {
 			if (!aim.missed) return;
@@ -147,5 +154,22 @@ func TestAClickFollowsItsTarget(t *testing.T) {
 	x.click("#target")
 	if got := eval[string](x, `clicked.join()`); got != "target" {
 		t.Errorf("clicked %q, want only the target", got)
+	}
+}
+
+func TestAClickIsRepeatedIfItsTargetMovesWhilePressed(t *testing.T) {
+	l := newLab(t)
+	x := l.open("/help")
+	eval[bool](x, `(() => {
+		window.clicks = 0;
+		const button = Object.assign(document.createElement("button"), { id: "target", onclick: () => clicks++ });
+		button.style.cssText = "position: fixed; z-index: 9999; left: 400px; top: 400px";
+		button.onpointerdown = () => (button.style.top = "600px");
+		document.body.append(button);
+		return true;
+	})()`)
+	x.click("#target")
+	if got := eval[int](x, `clicks`); got != 1 {
+		t.Errorf("the target got %d clicks, want 1", got)
 	}
 }
