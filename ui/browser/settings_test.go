@@ -95,6 +95,23 @@ func TestAddMachine(t *testing.T) {
 	}
 }
 
+// The first event that the page receives may already list the new machine.
+func TestAddMachineBeforeTheStreamConnects(t *testing.T) {
+	l := newLab(t)
+	l.change(func() { l.line.dead = true })
+	x := l.open("/add-machine")
+	x.allow("502")
+	x.click("button", "Generate command")
+	x.read("Waiting for", ".steps .current")
+	n := machine("gpu-4", "NVIDIA GeForce RTX 4090", 2, 24*gib)
+	l.apply("machinery", &fsm.Admit{Node: n, Access: "join1"})
+	l.change(func() { l.line.dead = false })
+	x.read("gpu-4 joined the cluster")
+	if got := eval[int](x, `document.querySelectorAll(".trial").length`); got != 1 {
+		t.Errorf("the page offers tests of %d machines, want 1", got)
+	}
+}
+
 // A long queue takes the GPUs of a new machine at once. Its test starts anyway, and stops nobody.
 func TestAddMachineToABusyLab(t *testing.T) {
 	l := newLab(t)

@@ -9,12 +9,17 @@ export async function change<T>(method: "POST" | "PATCH" | "DELETE", path: strin
   try {
     return await send<T>(method, path, data, (snapshot) => (told ??= toast(t(snapshot ? "act.snapshot" : "act.waits"), { lasts: snapshot ? 3600 : 60 })));
   } catch (e) {
-    if (!(e instanceof Refused)) wrong(t("act.silent"));
-    else wrong([said(e.problem, e.problem.detail ? "detail" : "title"), said(e.problem, "hint")].filter(Boolean).join(" · "), e.problem.help);
+    reportFailure(e);
     return undefined;
   } finally {
     told?.();
   }
+}
+
+/** Shows why a request failed. */
+export function reportFailure(e: unknown): void {
+  if (!(e instanceof Refused)) wrong(t("act.silent"));
+  else wrong([said(e.problem, e.problem.detail ? "detail" : "title"), said(e.problem, "hint")].filter(Boolean).join(" · "), e.problem.help);
 }
 
 /** Tells of the consequences of a change, for long enough to read them. */

@@ -1,10 +1,11 @@
 import "../../base";
-import { useEffect, useMemo, useState } from "preact/hooks";
-import type { Added, Device, NewToken } from "../../api.gen";
+import { useMemo, useState } from "preact/hooks";
+import type { Added, ClusterStatus, Device, NewToken } from "../../api.gen";
 import { Head } from "../../app/frame";
 import { t } from "../../i18n/i18n";
 import { bytes, duration, now } from "../../lib/format";
-import { change } from "../../actions/change";
+import { get } from "../../lib/http";
+import { change, reportFailure } from "../../actions/change";
 import { cluster, devices, experiments, me, take } from "../../live/live";
 import { Act } from "../../parts/act";
 import { Badge } from "../../parts/badge";
@@ -27,14 +28,15 @@ export default function AddMachine() {
   const arrived = before ? (c?.nodes ?? []).filter((n) => !before.has(n.id)) : [];
   const left = code?.expires ? (Date.parse(code.expires) - now.value) / 1000 : 0;
   const begin = async () => {
+    // The members are read before the token exists. The stream may be late, and then its first
+    // event already lists the new machine.
+    const status = await get<ClusterStatus>("/api/cluster").catch(reportFailure);
+    if (!status) return;
     const made = await change<NewToken>("POST", "/api/tokens", { kind: "join", uses: 1, ttl: "1h" });
     if (!made) return;
-    remember(null);
+    remember(new Set(status.nodes?.map((n) => n.id)));
     set({ ...made, at: Date.now() });
   };
-  useEffect(() => { // who is here already is known only when the cluster is
-    if (code && !before && c) remember(new Set((c.nodes ?? []).map((n) => n.id)));
-  }, [code, before, c]);
   if (me.value && me.value.role !== "admin") return <><Head title={t("add")} help="cluster#add-a-machine" /><div class="body settings"><p class="muted">{t("settings.admins")}</p></div></>;
   const joined = arrived.length > 0; // the only proof that the line was run
   return (
