@@ -159,6 +159,21 @@ func TestLaptopWakes(t *testing.T) {
 	x.healthy("3 machines online", "Leader: gpu-1 · 3/3 voters")
 }
 
+// No event reports a change between a page's first read and the start of its stream.
+func TestRunEndsBeforeTheStreamConnects(t *testing.T) {
+	l := newLab(t)
+	l.submit("minji", cpuConfig, noOptions())
+	l.plan()
+	l.change(func() { l.line.dead = true })
+	x := l.open("/queue")
+	x.allow("502")
+	x.read("Active 1", ".tabs")
+	l.finish(1, fsm.ClassCompleted, 0, "")
+	l.change(func() { l.line.dead = false })
+	x.read("1 machine online", ".pill")
+	x.read("Completed 1", ".tabs")
+}
+
 // Fifty machines tell their figures each second, over a line that hardly takes them. The newest are seen, and the 15,000 of five
 // minutes leave nothing behind.
 func TestSlowLine(t *testing.T) {

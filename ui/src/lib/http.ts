@@ -1,3 +1,4 @@
+import { signal } from "@preact/signals";
 import type { Error as Problem } from "../api.gen";
 import { kept } from "./keep";
 import { track } from "../pending";
@@ -21,21 +22,26 @@ const fresh = 10_000;
 /** The place in the log of the newest change that was made from here. */
 export const written = () => wrote.peek().index;
 
+/** The lowest log index that a read of this page has reflected. */
+export const oldestRead = signal(Infinity);
+
 /**
  * Reads JSON from the node that answers this page, with all that this browser has changed through whichever node. Throws Refused, or
  * TypeError when the node does not answer.
  */
-export function get<T>(path: string, signal?: AbortSignal): Promise<T> {
-  return track(path, longPoll<T>(path, signal));
+export function get<T>(path: string, abort?: AbortSignal): Promise<T> {
+  return track(path, longPoll<T>(path, abort));
 }
 
 /** Like get, for a route that delays its response on purpose. It does not count as pending. */
-export async function longPoll<T>(path: string, signal?: AbortSignal): Promise<T> {
+export async function longPoll<T>(path: string, abort?: AbortSignal): Promise<T> {
   const headers: Record<string, string> = { Accept: "application/json" };
   const { index, at } = wrote.peek();
   if (Math.abs(Date.now() - at) < fresh) headers["X-Cvlab-Index"] = `${index}`;
   for (const until = Date.now() + patience; ; await new Promise((resolve) => setTimeout(resolve, 500))) {
-    const answer = await fetch(path, { headers, signal: signal ?? null });
+    const answer = await fetch(path, { headers, signal: abort ?? null });
+    const reflected = Number(answer.headers.get("X-Cvlab-Index"));
+    if (reflected) oldestRead.value = Math.min(oldestRead.peek(), reflected);
     if (answer.status !== 503) return body<T>(answer);
     const problem = (await answer.json()) as Problem;
     if (problem.type !== "urn:cvlab:not-ready" || Date.now() > until) throw new Refused(answer.status, problem);

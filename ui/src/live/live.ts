@@ -1,6 +1,6 @@
-import { batch, computed, signal } from "@preact/signals";
-import type { ClusterStatus, Device, Experiment, History, Me } from "../api.gen";
-import { get } from "../lib/http";
+import { batch, computed, effect, signal } from "@preact/signals";
+import type { ClusterStatus, Device, Experiment, Hello, History, Me } from "../api.gen";
+import { get, oldestRead } from "../lib/http";
 import { Stream, type Link, type News } from "./stream";
 
 /** How the connection to the node that served this page is. */
@@ -82,8 +82,15 @@ function later(key: string, apply: () => void): void {
 /** Called with each experiment as soon as it is heard of, also while the page is hidden. */
 export const heard = new Set<(e: Experiment) => void>();
 
+/** The log index after which this page receives all events; null until the first hello. */
+const eventsBegin = signal<number | null>(null);
+/** Whether the state changed between a read and the first hello. No event reports such a change. */
+const readTooEarly = computed(() => oldestRead.value < (eventsBegin.value ?? 0));
+effect(() => {
+  if (readTooEarly.value) anew.value = anew.peek() + 1;
+});
+
 let changed = new Map<number, Experiment>();
-let greeted = false;
 const byName = new Intl.Collator("en", { numeric: true });
 
 function hear(news: News): void {
@@ -92,10 +99,12 @@ function hear(news: News): void {
     return;
   }
   switch (news.name) {
-    case "hello":
-      if (greeted && !(news.data as { resumed?: boolean }).resumed) anew.value++;
-      greeted = true;
+    case "hello": {
+      const hello = news.data as Hello;
+      if (eventsBegin.value === null) eventsBegin.value = hello.index;
+      else if (!hello.resumed) anew.value++;
       break;
+    }
     case "experiment":
       for (const e of (news.data as { experiments: Experiment[] }).experiments) {
         if (e.index < (changed.get(e.id)?.index ?? 0)) continue; // progress may be told a moment late

@@ -1,5 +1,6 @@
 // The one event stream of a browser, shared by its tabs: browsers open six connections to a site at most, and each tab's own
 // stream would hold one of them for ever.
+import type { Hello } from "../api.gen";
 import { Stream, type News } from "./stream";
 
 const ports = new Set<MessagePort>();
@@ -14,6 +15,12 @@ function tell(news: News): void {
   for (const port of ports) port.postMessage(news);
 }
 
+/** Gives a replayed hello the stream's current index, since that is where a new tab's events begin. */
+function replayed(news: News): News {
+  if (news.kind !== "event" || news.name !== "hello") return news;
+  return { ...news, data: { ...(news.data as Hello), index: Number(stream?.last) } };
+}
+
 addEventListener("connect", (e) => {
   const port = (e as MessageEvent).ports[0]!;
   ports.add(port);
@@ -23,7 +30,7 @@ addEventListener("connect", (e) => {
     if (m.data === "hello") {
       ports.add(port); // back from the browser's cache of pages
       if (!newest.has("link")) port.postMessage({ kind: "link", link: { state: "connecting", tries: 0, heard: 0 } } satisfies News);
-      for (const news of newest.values()) port.postMessage(news);
+      for (const news of newest.values()) port.postMessage(replayed(news));
     }
     if (ports.size === 0) {
       stream?.close();
