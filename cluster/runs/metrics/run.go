@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -102,8 +103,9 @@ func (r *Run) Update(ctx context.Context, now time.Time, complete bool) (changed
 	}
 	for name, s := range r.sources {
 		// A temporary document must not take the place of the output.
-		wasTemporary := s.Document && !s.Complete && !slices.Contains(names, name)
-		if wasTemporary || formats.IsRetractedJournal(name, names) {
+		wasTemporary := s.Document && !s.Complete
+		isObsolete := (wasTemporary || r.isSuperseded(s)) && !slices.Contains(names, name)
+		if isObsolete || formats.IsRetractedJournal(name, names) {
 			changed = true
 			all = append(all, r.drop(s, false))
 		}
@@ -119,6 +121,20 @@ func (r *Run) Update(ctx context.Context, now time.Time, complete bool) (changed
 		all = append(all, r.save())
 	}
 	return changed, errors.Join(all...)
+}
+
+// isSuperseded reports whether s is a Trainer's state of which a later version has been read. Each
+// version repeats the whole history, so two of them would pass for two trainings.
+func (r *Run) isSuperseded(s *source) bool {
+	if path.Base(s.File) != formats.TrainerState {
+		return false
+	}
+	for _, o := range r.sources {
+		if o != s && path.Base(o.File) == formats.TrainerState && o.Size > 0 && o.Mtime >= s.Mtime {
+			return true
+		}
+	}
+	return false
 }
 
 // measured says whether any file has metrics.
