@@ -58,6 +58,13 @@ func (x *observation) progress() (printed.Progress, bool) {
 	return printed.Progress{Epoch: epoch, Epochs: epochs, Fraction: float64(epoch-1) / float64(max(1, epochs))}, epoch > 0 && epoch <= epochs
 }
 
+// fraction returns how far a framework has reported to be in its steps.
+func (x *observation) fraction() (float64, bool) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return x.facts.Fraction()
+}
+
 // observe commits what is new about an attempt of this machine: whether it has resumed, and where
 // else it writes. final is set after its exit.
 func (c *Charts) observe(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened, final bool) {

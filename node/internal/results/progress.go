@@ -48,6 +48,10 @@ func (c *Charts) progressOf(ctx context.Context, v fsm.View, a *fsm.Attempt, o *
 	case !known:
 		p = p.After(h.EarlierEpochs)
 	}
+	if fraction, ok := o.observation.fraction(); ok {
+		p.Fraction = fraction
+		return p, true
+	}
 	// Steps that do not exceed the epoch may be epochs themselves.
 	if p.Fraction == 0 && p.Epochs == 0 && total.steps > 0 {
 		if last := lastStep(h.Series); last > float64(p.Epoch) && last <= float64(total.steps) {

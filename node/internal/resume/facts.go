@@ -37,7 +37,7 @@ type Fact struct {
 	Flag     bool   `json:"flag,omitempty"`
 	Accepted bool   `json:"accepted,omitempty"`
 	Start    string `json:"start,omitempty"`
-	// Done is a framework's position, and Total the number of epochs.
+	// Done is a framework's position, and Total the number of its epochs or steps.
 	Done  int `json:"done,omitempty"`
 	Total int `json:"total,omitempty"`
 
@@ -95,6 +95,7 @@ const (
 	kindStep      = "step"      // an optimizer of rank 0 takes its first step
 	kindRank      = "rank"      // a rank of a process group takes its first step
 	kindEpoch     = "epoch"     // a framework has begun an epoch
+	kindProgress  = "progress"  // a framework has taken some of its steps
 	kindSaved     = "saved"     // torch.save has written a checkpoint
 	kindBest      = "best"      // a framework ranks the file Name first
 	kindOutput    = "output"    // a checkpoint was saved outside the run directory
@@ -124,6 +125,7 @@ type Facts struct {
 	saves, others []Fact
 	parameters    []Fact
 	epoch, best   Fact
+	progress      Fact
 	offset        int64
 }
 
@@ -148,6 +150,8 @@ func (f *Facts) add(fact Fact) {
 	switch {
 	case fact.Kind == kindEpoch:
 		f.epoch = fact
+	case fact.Kind == kindProgress:
+		f.progress = fact
 	case fact.Kind == kindBest:
 		f.best = fact
 	case fact.Kind == kindParameters:
@@ -190,6 +194,12 @@ func (f *Facts) saveOf(digest string) Fact {
 
 // Epoch returns the epoch that a framework is in, from 1, and their number. Either may be 0.
 func (f *Facts) Epoch() (epoch, epochs int) { return max(0, f.epoch.Done), max(0, f.epoch.Total) }
+
+// Fraction returns the part of its steps that a framework has taken, if one is training.
+func (f *Facts) Fraction() (fraction float64, known bool) {
+	done, total := f.progress.Done, f.progress.Total
+	return float64(done) / float64(max(1, total)), total > 0 && 0 <= done && done <= total
+}
 
 // IsBest reports whether a file of the run directory is, by its name or for a framework, a best
 // checkpoint.

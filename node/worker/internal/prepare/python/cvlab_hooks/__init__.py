@@ -39,6 +39,7 @@ PATCHES = {
     "torch.utils.data.dataloader": ("waits", "install"),
     "torchvision.datasets": ("downloads", "take_turns"),
     "transformers.trainer": ("frameworks", "adapt_transformers"),
+    "transformers.trainer_callback": ("trainerlog", "install"),
     "ultralytics.engine.trainer": ("frameworks", "adapt_ultralytics"),
     "wandb": ("wandb", "install"),
 }
