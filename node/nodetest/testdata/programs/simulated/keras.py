@@ -2,6 +2,7 @@
 
 import os
 import pathlib
+import types
 
 
 class Model:
@@ -9,3 +10,11 @@ class Model:
         pathlib.Path(filepath).write_text(os.environ["CVLAB_ATTEMPT"])
 
     save_weights = save
+
+
+class CallbackList:
+    def on_train_batch_begin(self, batch, logs=None):
+        pass
+
+
+callbacks = types.SimpleNamespace(CallbackList=CallbackList)
