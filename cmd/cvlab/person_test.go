@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -25,6 +26,7 @@ type person struct {
 	home string
 	env  []string
 	as   *syscall.Credential // nil for the account of the test
+	dir  string              // where the commands of another account start, if not in /
 }
 
 func newPerson(t testing.TB, env ...string) *person {
@@ -37,7 +39,8 @@ func (u *person) command(args ...string) (*exec.Cmd, context.CancelFunc) {
 	cmd := exec.CommandContext(ctx, testProgram.path, args...)
 	cmd.Env = append(processes.Environment(), u.env...)
 	if u.as != nil {
-		cmd.Dir, cmd.SysProcAttr = "/", &syscall.SysProcAttr{Credential: u.as}
+		cmd.Dir = cmp.Or(u.dir, "/")
+		cmd.SysProcAttr = &syscall.SysProcAttr{Credential: u.as}
 	}
 	return cmd, cancel
 }

@@ -130,7 +130,7 @@ func (p *Preparer) argv(o hook.Request, dir string) ([]string, error) {
 		return argv, nil
 	}
 	kit := p.cfg.Kit.forSpec(s, filepath.Join(dir, layout.CodeDir))
-	if s.Code == "" { // shipped code gets its link after it is unpacked
+	if s.Code == "" && kit.Dir != "" { // shipped code gets its link after it is unpacked
 		if err := p.Dirs.LinkData(o.Person.Rights(), dir, kit.Dir); err != nil {
 			return nil, err
 		}

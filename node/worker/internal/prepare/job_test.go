@@ -255,11 +255,12 @@ func TestShippedKit(t *testing.T) {
 	}
 	w := barePreparer(t, Kit{Dir: kit})
 	shared := filepath.Join(filepath.Dir(w.cfg.RunsDir), "data")
-	for _, want := range []string{shared, filepath.Join(kit, "data"), filepath.Join(code, "data")} {
+	run := t.TempDir()
+	for _, want := range []string{shared, filepath.Join(kit, "data"), filepath.Join(run, "code/data")} {
 		must(t, os.MkdirAll(want, 0o755))
-		run := t.TempDir()
-		must(t, w.Dirs.LinkData(nil, run, code, kit))
-		if got, err := os.Readlink(filepath.Join(run, "data")); got != want || err != nil {
+		must(t, os.RemoveAll(filepath.Join(run, "data")))
+		must(t, w.Dirs.LinkData(nil, run, kit))
+		if got, err := filepath.EvalSymlinks(filepath.Join(run, "data")); got != want || err != nil {
 			t.Errorf("data leads to %s, %v; want %s", got, err, want)
 		}
 	}

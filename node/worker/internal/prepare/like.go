@@ -101,7 +101,7 @@ func (p *likeHook) Populate(_ context.Context, o hook.Request) (res hook.Result,
 		argv, _ = origin.RelocateWords(argv, code)
 		if p.kit { // it ran in the run directory, and not in the code
 			res.Dir = dir
-			if err := p.Dirs.LinkData(o.Job.Account, dir, code, p.cfg.Kit.Dir); err != nil {
+			if err := p.Dirs.LinkData(o.Job.Account, dir, p.cfg.Kit.Dir); err != nil {
 				return res, err
 			}
 		}

@@ -146,7 +146,7 @@ func (c *Hook) bringCode(ctx context.Context, o hook.Request, res *hook.Result) 
 	if err := enterCopy(o, res, list.origin(), into); err != nil || !o.Spec.NeedsKit() {
 		return err
 	}
-	return c.Dirs.LinkData(job.Account, job.Dir, into, c.kitDir)
+	return c.Dirs.LinkData(job.Account, job.Dir, c.kitDir)
 }
 
 // StartOf returns the directory in which an attempt's command starts, relative to its run

@@ -307,34 +307,36 @@ func (l *Layout) DataFor(a *account.Account, common string) (string, error) {
 	return own, nil
 }
 
-// LinkData makes the data of a kit visible as ./data, where its datasets look for it and put what
-// they download: the first kit's that has any. One without gets nothing written into it: this
-// machine's runs share a directory beside theirs then.
-func (l *Layout) LinkData(as *account.Account, dir string, kits ...string) error {
-	there := false
-	data := filepath.Join(filepath.Dir(l.runs), "data")
-	for _, kit := range kits {
-		if kit == "" {
-			continue
+// LinkData creates ./data in the run directory dir, where cvlab-kit reads and downloads datasets.
+// It leads to the data of the shipped code, or else to that of the machine's kit, which may be "",
+// or else to the machine's directory for downloads.
+func (l *Layout) LinkData(as *account.Account, dir, kit string) error {
+	// The link is relative, because the job sees its directory at another path.
+	data := filepath.Join(CodeDir, "data")
+	if !isDirFor(as, filepath.Join(dir, data)) {
+		common := filepath.Join(kit, "data")
+		if kit == "" || !isDirFor(as, common) {
+			common = l.DataDir()
 		}
-		there = true
-		if info, err := os.Stat(filepath.Join(kit, "data")); err == nil && info.IsDir() {
-			data = filepath.Join(kit, "data")
-			break
+		var err error
+		if data, err = l.DataFor(as, common); err != nil {
+			return err
 		}
 	}
-	if !there {
-		return nil
-	}
-	data, err := l.DataFor(as, data)
-	if err != nil {
-		return err
-	}
-	err = os.Symlink(data, filepath.Join(dir, "data"))
-	if err != nil && !os.IsExist(err) {
+	if err := os.Symlink(data, filepath.Join(dir, "data")); err != nil && !errors.Is(err, fs.ErrExist) {
 		return fmt.Errorf("link the kit's data: %w", err)
 	}
 	return nil
+}
+
+// isDirFor reports whether path is a directory, or a link to one that the account can reach. Only
+// the node can enter a new run directory, and only the account a home on a file server.
+func isDirFor(as *account.Account, path string) bool {
+	target, err := os.Readlink(path)
+	if err != nil || !filepath.IsAbs(target) {
+		return fsutil.IsDir(path)
+	}
+	return as.Try(func() error { return Enterable(target) }) == nil
 }
 
 // WorkDir returns this machine's path for the running attempt of an experiment. It has no symlinks,
