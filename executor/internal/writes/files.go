@@ -51,7 +51,7 @@ func identity(st *unix.Stat_t) uint64 { return st.Ino ^ st.Dev<<44 }
 // add adds an open file, unless the job has only opened it for writing.
 func (s *fileSet) add(path string, fd int) {
 	var st unix.Stat_t
-	if places.IsBytecode(path) || unix.Fstat(fd, &st) != nil || time.Unix(st.Ctim.Unix()).Before(s.since) {
+	if places.IsHousekeeping(path) || unix.Fstat(fd, &st) != nil || time.Unix(st.Ctim.Unix()).Before(s.since) {
 		return
 	}
 	if len(s.followed) >= maxFollowed {

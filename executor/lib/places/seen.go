@@ -32,6 +32,22 @@ func ReadSeen(state string) (s Seen) {
 // IsBytecode reports whether a path is in one of Python's caches of compiled modules.
 func IsBytecode(path string) bool { return strings.Contains("/"+path+"/", "/__pycache__/") }
 
+// housekeeping lists what libraries write into a home unasked: settings, debug logs, and caches that
+// they rebuild offline. Downloads are not among them.
+var housekeeping = []string{
+	"/.cache/wandb/logs/", "/.cache/matplotlib/", "/.cache/fontconfig/", "/.config/Ultralytics/",
+	"/.keras/keras.json/", "/.nv/ComputeCache/", "/.triton/cache/",
+}
+
+// IsHousekeeping reports whether a path is a by-product that nobody needs to rescue, such as
+// bytecode or the command history of a shell.
+func IsHousekeeping(path string) bool {
+	name := filepath.Base(path)
+	isHistory := strings.HasPrefix(name, ".") && strings.HasSuffix(name, "_history")
+	contains := func(part string) bool { return strings.Contains(path+"/", part) }
+	return isHistory || IsBytecode(path) || slices.ContainsFunc(housekeeping, contains)
+}
+
 // Summarize returns at most limit sorted paths, such that each of the given absolute paths is at or
 // below one of them. It tells the upper directories apart first.
 func Summarize(paths []string, limit int) (summary []string) {

@@ -36,3 +36,25 @@ func TestASummaryCoversEveryPath(t *testing.T) {
 		}
 	})
 }
+
+// The paths are those of W&B 0.25, Keras 3, Ultralytics 8.4, matplotlib 3 and torch hub.
+func TestHousekeeping(t *testing.T) {
+	for path, want := range map[string]bool{
+		".cache/wandb/logs/core-debug-20270105_133528.log": true,
+		".cache/wandb/logs":                    true,
+		".keras/keras.json":                    true,
+		".config/Ultralytics/settings.json":    true,
+		".cache/matplotlib/fontlist-v390.json": true,
+		".bash_history":                        true,
+		"lib/__pycache__/a.pyc":                true,
+		".cache/wandb/artifacts/obj/md5/ab/cd": false,
+		".cache/torch/hub/checkpoints/a.pth":   false,
+		".keras/models/a.keras":                false,
+		".cache/matplotlib-results/figure.pdf": false,
+		"loss_history":                         false,
+	} {
+		if got := IsHousekeeping("/home/ana/" + path); got != want {
+			t.Errorf("%s: %t", path, got)
+		}
+	}
+}

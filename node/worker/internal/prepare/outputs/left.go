@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -49,7 +48,6 @@ func (f Finder) Find(ctx context.Context) (left fsm.Left) {
 	}
 	experiment := filepath.Dir(f.RunDir)
 	seen.Paths = append(seen.Paths, f.strays(experiment)...)
-	seen.Paths = slices.DeleteFunc(seen.Paths, isHistory)
 	if len(seen.Paths) == 0 && !seen.Partial {
 		return left
 	}
@@ -132,11 +130,4 @@ func (k placeKinds) isTemporary(path string) bool {
 		path = filepath.Dir(path)
 	}
 	return k[path] == places.Temporary
-}
-
-// isHistory reports whether a path is the command history of a shell or an interpreter, which every
-// interactive session writes and nobody needs to rescue.
-func isHistory(path string) bool {
-	name := filepath.Base(path)
-	return strings.HasPrefix(name, ".") && strings.HasSuffix(name, "_history")
 }

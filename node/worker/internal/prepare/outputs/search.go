@@ -117,7 +117,7 @@ func (s *search) read(path string) bool {
 
 func (s *search) visit(path string) {
 	isKnown := slices.ContainsFunc(s.known, func(dir string) bool { return subpath.Within(path, dir) })
-	if isKnown || s.skipped[path] || s.kinds.isTemporary(path) || places.IsBytecode(path) {
+	if isKnown || s.skipped[path] || s.kinds.isTemporary(path) || places.IsHousekeeping(path) {
 		return
 	}
 	var st unix.Stat_t
