@@ -398,7 +398,8 @@ func (b *builder) describe(settings *analysis.Table, groups [][]int) {
 			b.notes = append(b.notes, message.New("table.best_at_start", "experiments", analysis.ListRuns(runs...)))
 		}
 	}
-	if b.out.At == api.AtBest && metricname.SplitOf(metricname.Match(b.out.Ranking.Metric, b.out.Metrics), b.out.Metrics) == metricname.SplitTest {
+	ranksByTest := metricname.SplitOf(metricname.Match(b.out.Ranking.Metric, b.out.Metrics), b.out.Metrics) == metricname.SplitTest
+	if b.out.At == api.AtBest && ranksByTest && slices.ContainsFunc(slices.Concat(groups...), b.endsBelowBest) {
 		b.notes = append(b.notes, message.New("table.test_goal", "metric", b.out.Ranking.Metric))
 	}
 	b.out.Caption = b.out.Codes.SayAll("caption", []message.Message{mean, at})
@@ -416,11 +417,18 @@ func (b *builder) hasNumberedRows() bool {
 func (b *builder) bestAtStart(members []int) (runs []*fsm.Experiment) {
 	for _, i := range members {
 		r := analysis.ResultOf(b.runs[i], b.out.Ranking)
-		if r.Row != nil && r.Row.Step <= 0 && r.Row.Epoch <= 0 && float64(b.runs[i].Results.Find(r.Metric).Last) != r.Value {
+		if r.Row != nil && r.Row.Step <= 0 && r.Row.Epoch <= 0 && b.endsBelowBest(i) {
 			runs = append(runs, b.runs[i])
 		}
 	}
 	return runs
+}
+
+// endsBelowBest reports whether a run's best value differs from its last, so that a step was chosen.
+func (b *builder) endsBelowBest(i int) bool {
+	r := analysis.ResultOf(b.runs[i], b.out.Ranking)
+	m := b.runs[i].Results.Find(r.Metric)
+	return m != nil && float64(m.Last) != r.Value
 }
 
 // repetitions groups the runs of each row that differ only in labels.

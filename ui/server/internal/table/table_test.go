@@ -147,6 +147,17 @@ Mean ± sample standard deviation of n experiments, over seed. Values at the ste
 `)
 }
 
+// PyTorch's quick start evaluates only on its test set.
+func TestChoiceOnTestData(t *testing.T) {
+	s := &study{}
+	s.add(logged{"test_acc": {0.4, 0.5, 0.6}}, "seed", 1)
+	if table, err := s.build(t, api.TableOptions{Goal: "test_acc"}); err != nil || len(table.Notes) > 0 {
+		t.Errorf("the last values have the notes %q, %v", table.Notes, err)
+	}
+	s.add(logged{"test_acc": {0.4, 0.7, 0.6}}, "seed", 2)
+	s.check(t, api.TableOptions{Goal: "test_acc"}, "chosen on test data")
+}
+
 func TestOptions(t *testing.T) {
 	s := overfitting()
 	test := []string{"test_f1"}
@@ -154,7 +165,6 @@ func TestOptions(t *testing.T) {
 	s.check(t, api.TableOptions{Metrics: []string{"val_loss, speed"}, At: "each"}, "| min.val_loss ↓ | last.speed |", "| deep | 3 | **1.00 ± 0.00** | 1.00 ± 0.00 |", "different steps")
 	s.check(t, api.TableOptions{Metrics: []string{"max.test_f1", "speed:max"}}, "| wide | 3 | **0.950 ± 0.000** | **8.00 ± 0.00** |")
 	s.check(t, api.TableOptions{Metrics: test, Rank: "val_loss"}, "| deep | 3 | 0.500 ± 0.000 |", "lowest val_loss")
-	s.check(t, api.TableOptions{Goal: "test_f1"}, "chosen on test data")
 	s.check(t, api.TableOptions{Metrics: []string{"test/f1"}, Percent: true, Digits: new(1), Sort: "test_f1"}, "test_f1 (%) ↑", "| deep | 3 | **70.0 ± 2.0** |")
 	s.check(t, api.TableOptions{Sort: "val_f1"}, "---:|\n| wide")
 	s.check(t, api.TableOptions{By: []string{"ARCH,lr"}}, "| model.arch | lr | n |", "| deep | 0.001 | 3 |")
