@@ -46,6 +46,13 @@ conda_env() {
 	micromamba create -qy -p "$1" -c conda-forge "${@:2}"
 }
 
+# libraries_env creates an environment with the libraries of the quick starts, and further packages.
+# The versions are fixed, so that the verdict on a commit can be repeated.
+libraries_env() {
+	conda_env "$1" python=3.12 'pytorch=2.10=cpu*' torchvision tensorboard lightning=2.6 transformers=5.17 \
+		accelerate=1.13 ultralytics=8.4 'libopencv=*=headless*' keras=3.15 hydra-core=1.3 wandb=0.25 "${@:2}"
+}
+
 # check_layout fails if the top level has an entry that does not belong there, or if a Go file is
 # not formatted.
 check_layout() {

@@ -18,7 +18,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        step: [layout, test, race, kernels, faults, builds, demo]
+        step: [layout, test, race, kernels, faults, libraries, builds, demo]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     container:
@@ -42,7 +42,7 @@ jobs:
           pids=$(cat cgroup.procs)
           for pid in $pids; do echo "$pid" >cvlab-node/cgroup.procs || true; done
           echo '+cpu +memory' >cgroup.subtree_control
-      - if: matrix.step == 'builds' # .ci/lint installs its linters with micromamba
+      - if: matrix.step == 'builds' || matrix.step == 'libraries' # they install from conda-forge
         uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba

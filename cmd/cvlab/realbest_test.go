@@ -19,6 +19,8 @@ type frameworkVerdict struct {
 	Metric, Checkpoint string
 	Value, Step, Epoch float64
 	Row                map[string]float64
+	// Values are those of the goal in each epoch.
+	Values []float64
 }
 
 func verdictOf(t *testing.T, c *client.Client, id uint64) (v frameworkVerdict) {
@@ -34,9 +36,9 @@ func verdictOf(t *testing.T, c *client.Client, id uint64) (v frameworkVerdict) {
 	return v
 }
 
-// TestRealFrameworksAgreeOnTheBest runs sweeps in which the training loss, the test loss and the
+// TestLibrariesAgreeOnTheBest runs sweeps in which the training loss, the test loss and the
 // last value each favor another run or step than the validation loss does. Nobody names a goal.
-func TestRealFrameworksAgreeOnTheBest(t *testing.T) {
+func TestLibrariesAgreeOnTheBest(t *testing.T) {
 	environment := needs.Frameworks(t)
 	l := newLab(t, 2, "--cpu-slots", "1")
 	m := l.machines[0]

@@ -79,7 +79,7 @@ func curvesOf(t *testing.T, m *machine, id uint64) (curves []string) {
 	return curves
 }
 
-func TestRealWandb(t *testing.T) {
+func TestLibrariesLogToWandb(t *testing.T) {
 	frameworks := needs.Frameworks(t)
 	service := new(wandbService)
 	server := httptest.NewServer(service)

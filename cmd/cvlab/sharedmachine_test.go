@@ -39,7 +39,7 @@ func isolated(t *testing.T) bool {
 		t.Fatal(err)
 	}
 	const network = `ip link set lo up && ip address add "$0" dev lo && exec "$@"`
-	c := exec.CommandContext(t.Context(), "sh", "-c", network, labAddress, os.Args[0], "-test.run", "^"+t.Name()+"$", "-test.v", "-test.timeout", "5m")
+	c := exec.CommandContext(t.Context(), "sh", "-c", network, labAddress, os.Args[0], "-test.run", "^"+t.Name()+"$", "-test.v", "-test.timeout", "10m")
 	c.Env = append(os.Environ(), isolatedVariable+"="+testProgram.path)
 	c.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS | syscall.CLONE_NEWNET}
 	out, err := c.CombinedOutput()

@@ -92,12 +92,12 @@ func Python(t testing.TB, modules string) string {
 }
 
 // Frameworks returns the directory of a conda environment with the real ML frameworks, which
-// .ci/nightly creates.
+// .ci/run and .ci/nightly create.
 func Frameworks(t testing.TB) string {
 	t.Helper()
 	dir := os.Getenv("CVLAB_FRAMEWORKS")
 	if dir == "" {
-		Missing(t, "CVLAB_FRAMEWORKS names no environment: run .ci/nightly frameworks")
+		Missing(t, "CVLAB_FRAMEWORKS names no environment: run .ci/run libraries, or .ci/nightly frameworks")
 	}
 	return dir
 }

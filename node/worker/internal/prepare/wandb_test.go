@@ -9,7 +9,7 @@ import (
 	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
-// The stub has the parts of wandb that cvlab wraps. TestRealWandb uses the real package.
+// The stub has the parts of wandb that cvlab wraps. TestLibrariesLogToWandb uses the real one.
 func TestWandbHook(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
