@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -179,7 +180,7 @@ func inlineText(v *yamldoc.Value) string {
 	if plainWord().MatchString(v.Text) && !yamldoc.PyBool().MatchString(v.Text) && !yamldoc.PyNull().MatchString(v.Text) {
 		return v.Text
 	}
-	return yamldoc.DoubleQuoted(v.Text)
+	return strconv.Quote(v.Text) // YAML has the same escapes, and they keep line breaks
 }
 
 // KeptEnv returns the values of the named variables that old's request specified outside its

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/fsm/spec/internal/lazyregexp"
+	"github.com/deveronica/cvlab/fsm/spec/internal/usertext"
 	"github.com/deveronica/cvlab/fsm/spec/internal/yamldoc"
 	"github.com/deveronica/cvlab/fsm/spec/kitinfo"
 )
@@ -45,11 +46,18 @@ const (
 )
 
 // Fill proposes a config that adds the lines that its agent needs, and a logger. It never replaces
-// a component, and it preserves comments. It returns nil if there is nothing to propose.
+// a component, and it preserves comments. For a stray command it proposes the right place instead.
+// It returns nil if there is nothing to propose.
 func Fill(text string, sets []string, kit *kitinfo.Inventory) *Proposal {
 	text, _ = yamldoc.Tidied(text)
 	text, root, err := withSettings(text, sets)
-	if err != nil || kit == nil || readBlock(root, &report{}).runs() {
+	if err != nil || readBlock(root, &report{}).runs() {
+		return nil
+	}
+	if p := strayCommand(root); p != nil {
+		return movedCommand(text, inlineText(p.Val))
+	}
+	if kit == nil {
 		return nil
 	}
 	f := newFiller(text, root, kit)
@@ -61,10 +69,29 @@ func Fill(text string, sets []string, kit *kitinfo.Inventory) *Proposal {
 	return &Proposal{Config: f.text, Changes: f.changes}
 }
 
+// movedCommand proposes a config with its top-level command in the cvlab: block, or returns nil if
+// the text cannot be edited.
+func movedCommand(text, command string) *Proposal {
+	hadBlock := yamldoc.Has(text, blockKey)
+	text, root, err := withSettings(text, []string{"cvlab.command=" + command})
+	if err != nil {
+		return nil
+	}
+	edits, done := yamldoc.NewSource(text).RemovePair(root, root.Get("command"))
+	text, applied := usertext.ApplyEdits(text, edits)
+	if !done || !applied {
+		return nil
+	}
+	if !hadBlock {
+		text = withBlockLast(text)
+	}
+	return &Proposal{Config: text, Changes: []string{"cvlab.command: " + command}}
+}
+
 // filled returns the result for the config with the required parts that it omits. It returns asIs
 // if the kit can start the config, or if the config is not evidently meant for the kit.
 func (m *maker) filled(asIs *Result) (*Result, error) {
-	if m.kit == nil || !asIs.Spec.NeedsKit() {
+	if m.kit == nil || !asIs.Spec.NeedsKit() || strayCommand(m.root) != nil {
 		return asIs, nil
 	}
 	f := newFiller(asIs.Spec.Config, m.root, m.kit)

@@ -44,6 +44,35 @@ func TestRequiredPartsAreFilledIn(t *testing.T) {
 	}
 }
 
+func TestTopLevelCommandIsMovedIntoTheBlock(t *testing.T) {
+	for text, want := range map[string]string{
+		"command: python train.py {--lr}\nlr: 0.1\n":             "python train.py --lr 0.1",
+		"model: resnet50\r\ncommand: [python, train.py]\r\n":     "python train.py",
+		"command: |\n  cd /x\n  make\ncvlab:\n  gpus: 0 # few\n": "cd /x\nmake\n",
+		"command: make":                       "make",
+		`{"command": "echo 'a: b'", "lr": 1}`: "echo 'a: b'",
+	} {
+		made, err := spec.Make(spec.Request{Config: text}, aKit())
+		if err != nil || made.Filled != nil || len(made.Warnings) != 1 || !strings.Contains(made.Warnings[0].String(), "outside the cvlab: block") {
+			t.Fatalf("%q became %+v, %v", text, made, err)
+		}
+		proposal := spec.Fill(text, nil, nil)
+		if proposal == nil {
+			t.Errorf("%q has no proposal", text)
+			continue
+		}
+		made, err = spec.Make(spec.Request{Config: proposal.Config}, aKit())
+		if err != nil || spec.CommandText(&made.Spec, 0) != want || strings.Count(proposal.Config, "command") != 1 {
+			t.Errorf("%q became %q: %v", text, proposal.Config, err)
+		}
+	}
+	for _, text := range []string{"agent: tables\ncommand: fit\n", "program: a.py\nparameters: {}\ncommand: [python]\n", "command: {a: 1}\n"} {
+		if proposal := spec.Fill(text, nil, nil); proposal != nil {
+			t.Errorf("%q became %q", text, proposal.Config)
+		}
+	}
+}
+
 func TestNamedComponentsAreKept(t *testing.T) {
 	made, err := spec.Make(spec.Request{Config: "model: ResNet50\noptimizer: [rmsprop, adma]\nloss: mse_loss\n"}, aKit())
 	want := []string{"loss: mse_loss (torch.nn)", "model: ResNet50 (torchvision.models)", "optimizer: rmsprop (torch.optim)"}

@@ -291,6 +291,16 @@ func mistake(root *yamldoc.Value) Problem {
 	return Problem{Message: message.New("config.nothing_to_run"), Hint: message.New("config.hint_nothing_to_run")}
 }
 
+// strayCommand returns a top-level command that belongs in the cvlab: block, or nil. Beside an
+// agent, or in another tool's config, the key has a meaning of its own.
+func strayCommand(root *yamldoc.Value) *yamldoc.Pair {
+	p := root.Get("command")
+	if p == nil || p.Val.IsNull() || p.Val.IsMap() || CauseOf(mistake(root).Message) != CauseNothingToRun {
+		return nil
+	}
+	return p
+}
+
 // toolOf recognizes other tools' configs by their keys.
 func toolOf(root *yamldoc.Value) (string, message.Message) {
 	has := func(keys ...string) bool {

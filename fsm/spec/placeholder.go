@@ -187,8 +187,8 @@ func mentionsConfig(s *fsm.Spec) bool {
 	return slices.ContainsFunc(texts, readsConfig().MatchString) || SourceReadsConfig(s.Script)
 }
 
-// warnPlaceholders warns about placeholders that look like a misspelled config key, and about swept
-// keys that have no effect.
+// warnPlaceholders warns about placeholders whose config key is misspelled or missing, and about
+// swept keys that have no effect.
 func warnPlaceholders(s *fsm.Spec, root *yamldoc.Value, r *report) {
 	known := map[string]*yamldoc.Value{}
 	names := []string(nil)
@@ -222,8 +222,13 @@ func warnPlaceholders(s *fsm.Spec, root *yamldoc.Value, r *report) {
 		if a.key == "config" && len(names) > 0 {
 			near = ConfigFile
 		}
-		if near != "" && !a.isFile() {
-			warn(Problem{Key: blockKey + ".command", Message: message.New("config.unknown_placeholder", "key", message.Clip(a.key, 60)), Hint: message.New("config.hint_nearest_placeholder", "key", near)})
+		hint := message.New("config.hint_nearest_placeholder", "key", near)
+		if near == "" {
+			hint = message.New("config.hint_unknown_placeholder")
+		}
+		// Other braces may be the program's own, as in awk '{print}'.
+		if a.option || (near != "" && !a.isFile()) {
+			warn(Problem{Key: blockKey + ".command", Message: message.New("config.unknown_placeholder", "key", message.Clip(a.key, 60)), Hint: hint})
 		}
 	}
 	if (len(s.Axes) == 0 && s.Search == nil) || mentionsConfig(s) {

@@ -14,6 +14,10 @@ import (
 
 // warnKit tells what cvlab-kit will trip over later. It never refuses: a kit of another version may do better.
 func warnKit(root *yamldoc.Value, kit *kitinfo.Inventory, r *report) (found kitFindings) {
+	if p := strayCommand(root); p != nil {
+		r.warn(at(p.Key, Problem{Key: "command", Message: message.New("config.command_outside_block"), Hint: message.New("config.hint_command_outside_block")}))
+		return found
+	}
 	curves := true
 	if kit != nil {
 		curves = kitCheck{kit: kit, root: root, r: r}.check(&found)

@@ -5,6 +5,7 @@ export type Cause = "no_agent" | "kit_refuses" | "other_tool" | "several_best" |
 
 /** Decodes messages by their exact codes, as message.Causes does on the server. */
 const causes: Partial<Record<string, Cause>> = {
+  "config.command_outside_block": "kit_refuses",
   "config.no_agent": "no_agent",
   "config.of_another_tool": "other_tool",
   "kit.missing": "kit_refuses",
