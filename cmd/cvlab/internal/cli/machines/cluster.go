@@ -100,7 +100,10 @@ func machineTable(ios *term.IO, list []api.Device, cluster api.ClusterStatus) *t
 	}
 	for _, d := range list {
 		state := d.State
-		seen := "-"
+		seen := "unknown"
+		if d.LastHeard != nil {
+			seen = term.Duration(time.Duration(*d.LastHeard*float64(time.Second))) + " ago"
+		}
 		cpu := fmt.Sprintf("%.0f%%", d.CPU.Utilization)
 		memory := display.Used(d.Memory.Used, d.Memory.Total)
 		if d.Offline() {
@@ -109,17 +112,11 @@ func machineTable(ios *term.IO, list []api.Device, cluster api.ClusterStatus) *t
 		if d.Draining {
 			state += ", draining"
 		}
-		switch {
-		case !display.Silent(d):
+		if display.Silent(d) {
+			cpu = "-"
+			memory = "-"
+		} else {
 			state += diskWords(d.DiskState)
-		case d.LastHeard == nil:
-			cpu = "-"
-			memory = "-"
-			seen = "unknown"
-		default:
-			cpu = "-"
-			memory = "-"
-			seen = term.Duration(time.Duration(*d.LastHeard*float64(time.Second))) + " ago"
 		}
 		n := members[d.ID]
 		if len(n.Closed) > 0 {
@@ -170,22 +167,26 @@ func deviceTable(ios *term.IO, list []api.Device) *term.Table {
 		if d.Offline() {
 			row[4], row[5] = "-", "-"
 		}
-		if len(d.GPUs) == 0 {
-			t.Row(append(row, "-", "", "", "", "", display.IDs(d.Running))...)
-		}
-		for i, g := range d.GPUs {
-			if i > 0 {
-				row = []string{"", "", "", "", "", ""}
+		withoutGPU := slices.Clone(d.Running)
+		for _, g := range d.GPUs {
+			for _, h := range g.Holders {
+				withoutGPU = slices.DeleteFunc(withoutGPU, func(id uint64) bool { return id == h.Experiment })
 			}
-			if d.Offline() {
-				t.Row(append(row, fmt.Sprint(g.Index), g.Name, "offline", "-", "-", holders(g))...)
-				continue
-			}
+			use := fmt.Sprintf("%.0f%%", g.Utilization)
 			memory := term.Size(g.MemoryUsed) + " of " + term.Size(g.MemoryTotal)
 			if g.SharedMemory {
 				memory += ", shared"
 			}
-			t.Row(append(row, fmt.Sprint(g.Index), g.Name, g.State, fmt.Sprintf("%.0f%%", g.Utilization), memory, holders(g))...)
+			if d.Offline() {
+				g.State = "offline"
+				use = "-"
+				memory = "-"
+			}
+			t.Row(append(row, fmt.Sprint(g.Index), g.Name, g.State, use, memory, holders(g))...)
+			row = make([]string, len(row)) // only its first row describes the machine
+		}
+		if len(d.GPUs) == 0 || len(withoutGPU) > 0 {
+			t.Row(append(row, "-", "", "", "", "", display.IDs(withoutGPU))...)
 		}
 	}
 	return t

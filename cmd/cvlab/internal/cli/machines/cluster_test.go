@@ -71,6 +71,26 @@ func TestSilentMachineShowsNoFigures(t *testing.T) {
 	}
 }
 
+func TestOnlineMachineShowsItsHeartbeatAndAllRuns(t *testing.T) {
+	gpu := api.GPU{Experiment: new(uint64(71)), Holders: []api.Holder{{Experiment: 71}}}
+	d := api.Device{Name: "gpu2", State: "active", LastHeard: new(2.0), Running: []uint64{71, 72}, GPUs: []api.GPU{gpu}}
+	found := devicesReport{DevicesAnswer: api.DevicesAnswer{Devices: []api.Device{d}}}
+	screen := &term.Buffer{Width: 80}
+	if err := printDevices(&term.IO{Stdout: screen}, found); err != nil {
+		t.Fatal(err)
+	}
+	if got := screen.String(); !strings.Contains(got, "2s ago") || !strings.Contains(got, "71, 72") {
+		t.Errorf("on a terminal:\n%s", got)
+	}
+	var pipe bytes.Buffer
+	if err := printDevices(&term.IO{Stdout: &pipe}, found); err != nil {
+		t.Fatal(err)
+	}
+	if got := pipe.String(); !strings.Contains(got, "2.0s") || strings.Count(got, "71") != 1 || strings.Count(got, "72") != 1 {
+		t.Errorf("in a pipe:\n%s", got)
+	}
+}
+
 func TestClusterSortsByNameAndKeepsIDsWhole(t *testing.T) {
 	const id = "4ao3ambkfccsemzuz25bhp6ybo"
 	var found clusterReport
