@@ -14,8 +14,6 @@ export const experiments = signal<ReadonlyMap<number, Experiment>>(new Map());
 /** Who looks at these pages; null until it is known. */
 export const me = signal<Me | null>(null);
 
-/** When each machine was heard last, by its ID, in milliseconds since 1970 by this computer's clock. */
-export const heardAt = signal<ReadonlyMap<string, number>>(new Map());
 /** The greatest index of an experiment that was heard of: of one change, all of it is heard at once. */
 export const newest = signal(0);
 /** The order of the queue as the cluster tells it, in lines: only the experiments of one line can be moved past each other. */
@@ -121,10 +119,8 @@ function hear(news: News): void {
       break;
     case "device": {
       const d = news.data as Device;
-      const at = d.last_heard_s === null ? 0 : Date.now() - d.last_heard_s * 1000;
       later(`device ${d.id}`, () => {
         devices.value = [...(devices.value ?? []).filter((x) => x.id !== d.id), d].sort((a, b) => byName.compare(a.name, b.name));
-        if (at) heardAt.value = new Map(heardAt.value).set(d.id, at);
         sample(d);
       });
       break;

@@ -42,6 +42,8 @@ export const cluster = {
   "cluster.remove": "Remove from cluster…",
   "cluster.admin": "Requires the Administrator role",
   "cluster.away": "Offline for {age}, last seen {time}",
+  "cluster.heartbeat": "Heartbeat {age} ago",
+  "cluster.heartbeat.none": "No heartbeat",
   "cluster.never": "No response yet",
   "cluster.away.holds": "Was running {list}. These runs resume on another machine once cvlab confirms that they have stopped on this one.",
   "cluster.nogpu": "No GPUs: CPU runs only",

@@ -44,6 +44,8 @@ export const cluster = {
   "cluster.remove": "클러스터에서 제거…",
   "cluster.admin": "관리자만 할 수 있습니다",
   "cluster.away": "{age} 동안 오프라인, 마지막 응답 {time}",
+  "cluster.heartbeat": "하트비트 {age} 전",
+  "cluster.heartbeat.none": "하트비트 없음",
   "cluster.never": "아직 응답 없음",
   "cluster.away.holds": "실행 중이던 실험: {list}. 그곳에서 끝난 것이 확인되면 다른 머신에서 이어집니다.",
   "cluster.nogpu": "GPU 없음: CPU로 실험을 실행합니다",

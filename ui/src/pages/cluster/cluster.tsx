@@ -20,8 +20,10 @@ import { Skeleton } from "../../parts/skeleton";
 import { wrong } from "../../parts/toast";
 import { Card, CardDetails } from "./gpu";
 import { Grid, type Shown } from "./grid";
+import { HeartbeatReader } from "./heartbeat";
 import { Machine } from "./machine";
-import { together, usersOf } from "./state";
+import { CPURun } from "./run";
+import { cpuRuns, together, usersOf } from "./state";
 import { Summary } from "./summary";
 import { SharedWarnings, sharedWarnings, type Shared } from "./warnings";
 
@@ -43,11 +45,12 @@ function FirstSteps() {
 }
 
 function filtered(all: readonly Device[], query: URLSearchParams): Shown[] {
+  const whole = (d: Device): Shown => ({ d, gpus: d.gpus ?? [], runs: cpuRuns(d) });
   const machine = query.get("machine");
-  if (machine) return all.filter((d) => d.name === machine).map((d) => ({ d, gpus: d.gpus ?? [] }));
+  if (machine) return all.filter((d) => d.name === machine).map(whole);
   const words = (query.get("find") ?? "").toLowerCase().split(/\s+/).filter(Boolean);
   const least = Number(query.get("free") ?? 0);
-  if (!words.length && !least) return all.map((d) => ({ d, gpus: d.gpus ?? [] }));
+  if (!words.length && !least) return all.map(whole);
   const has = (parts: ReadonlyArray<string | undefined>) => {
     const text = parts.join(" ").toLowerCase();
     return words.every((w) => text.includes(w));
@@ -59,12 +62,16 @@ function filtered(all: readonly Device[], query: URLSearchParams): Shown[] {
       // A 24 GiB GPU never has all of it free.
       return has([d.name, model(g.name), e?.project, e?.name, e?.label, g.kept?.user, ...usersOf(g)]) && (!least || room(d, g) >= least * 2 ** 30 * 0.95);
     }),
-  })).filter(({ d, gpus }) => gpus.length || (!least && has([d.name])));
+    runs: cpuRuns(d).filter((id) => {
+      const e = experiments.value.get(id);
+      return !least && has([d.name, e?.project, e?.name, e?.label, e?.user]);
+    }),
+  })).filter(({ d, gpus, runs }) => gpus.length || runs.length || (!least && has([d.name])));
 }
 
 /**
- * Machines with one line per GPU, always sorted by name, so that nothing moves under the pointer
- * when one is drained.
+ * Machines with one line per GPU and per run without one. They are always sorted by name, so that
+ * nothing moves under the pointer when one is drained.
  */
 function Cards({ machines, shared, show }: { machines: readonly Shown[]; shared: Shared; show: (uuid: string) => void }) {
   // Each machine stores its own history.
@@ -72,14 +79,16 @@ function Cards({ machines, shared, show }: { machines: readonly Shown[]; shared:
   useEffect(() => void remember(answering.split(",").filter(Boolean)), [answering]);
   return (
     <div>
+      <HeartbeatReader />
       {machines.some(({ gpus }) => gpus.length) && (
         <div class="gpu-heads" aria-hidden="true">
           <span class="use-head">{t("cluster.use")}</span><span>{t("memory")}</span><span class="heat">{t("cluster.heat")}</span><span class="power">{t("power")}</span><span class="holder-head">{t("cluster.holder")}</span>
         </div>
       )}
-      {machines.map(({ d, gpus }) => (
+      {machines.map(({ d, gpus, runs }) => (
         <Machine key={d.id} device={d} shared={shared} node={cluster.value?.nodes?.find((n) => n.id === d.id)}>
           {gpus.map((g, i) => <Card key={g.uuid} device={d} gpu={g} continues={together(gpus[i - 1], g)} first={gpus.find((x) => together(x, g)) ?? g} show={() => show(g.uuid)} />)}
+          {runs.map((id) => <CPURun key={id} device={d} id={id} />)}
         </Machine>
       ))}
     </div>

@@ -1,18 +1,16 @@
 import { useEffect, useState } from "preact/hooks";
 import type { Device, GPU, History, Kept } from "../../api.gen";
-import { said, t, type Text } from "../../i18n/i18n";
+import { t, type Text } from "../../i18n/i18n";
 import { bytes, duration, number, percent } from "../../lib/format";
 import { get } from "../../lib/http";
-import { shownName } from "../../lib/label";
 import { experiments, usage } from "../../live/live";
 import { Copy } from "../../parts/copy";
 import { Dialog } from "../../parts/dialog";
-import { Badge, stalled } from "../../parts/badge";
-import { Left } from "../../parts/estimate";
 import { keptFor } from "../../parts/forecast";
 import { Icon } from "../../parts/icon";
 import { free, model, named, open, outsiders } from "../../parts/gpus";
 import { Bar, Spark } from "../../parts/spark";
+import { Run } from "./run";
 
 /** A card that does not say a value has none; it does not have 0. So do all of a machine that is not heard. */
 const known = (g: GPU) => !["lost", "unknown", "away"].includes(g.state);
@@ -50,20 +48,13 @@ function Holder({ device: d, gpu: g }: { device: Device; gpu: GPU }) {
     return <>{g.holders.map((h) => <span key={h.experiment} class="clip">{h.user} <a class="name" href={`/runs/${h.experiment}`}>#{h.experiment}</a> <span class="muted">{bytes(h.share)}</span></span>)}<Beside gpu={g} />{kept}</>;
   }
   if (g.experiment !== null) {
-    const e = experiments.value.get(g.experiment);
-    const count = e?.gpus?.length ?? 1;
+    const count = experiments.value.get(g.experiment)?.gpus?.length ?? 1;
     return (
-      <>
-        <span class="person clip" title={g.holders?.[0]?.user}>{g.holders?.[0]?.user}</span>
-        <span class="what">
-          <a class="clip name" href={`/runs/${g.experiment}`}><span class="muted">#{g.experiment}</span> {e && shownName(e)}</a>
-          {count > 1 && <span class="tag">{t("cluster.gpus", { n: count })}</span>}
-          <Beside gpu={g} />
-          {kept}
-        </span>
-        <span class="far">{d.state !== "active" ? null : e && stalled(e) ? <Badge status="stalled" /> : e?.progress && <><Bar share={e.progress.fraction} high={2} /><span class="muted">{percent(e.progress.fraction)}</span></>}</span>
-        <span class="time muted">{e?.pausing ? <span title={said(e.pausing, "reason")}>{t("cluster.pausing")}</span> : e && <Left of={e.expected_end} />}</span>
-      </>
+      <Run device={d} id={g.experiment} user={g.holders?.[0]?.user}>
+        {count > 1 && <span class="tag">{t("cluster.gpus", { n: count })}</span>}
+        <Beside gpu={g} />
+        {kept}
+      </Run>
     );
   }
   const others = g.processes?.filter((p) => !p.harmless) ?? [];

@@ -8,8 +8,8 @@ import { Icon } from "../../parts/icon";
 import { together, usersOf } from "./state";
 import type { Shared } from "./warnings";
 
-/** A machine with the GPUs that match the filter. */
-export interface Shown { d: Device; gpus: readonly GPU[] }
+/** A machine with the GPUs, and the runs without a GPU, that match the filter. */
+export interface Shown { d: Device; gpus: readonly GPU[]; runs: readonly number[] }
 
 /** The most recently opened machine, which gets the focus when the grid is shown again. */
 let opened = "";
@@ -18,7 +18,7 @@ let opened = "";
  * The GPUs of a machine from left to right. Adjacent GPUs of one experiment are merged into a wider
  * cell.
  */
-function Cells({ d, gpus }: Shown) {
+function Cells({ d, gpus }: Omit<Shown, "runs">) {
   const groups: GPU[][] = [];
   for (const g of d.gpus ?? []) {
     if (together(groups.at(-1)?.[0], g)) groups.at(-1)!.push(g);

@@ -1,11 +1,11 @@
 import type { ComponentChildren } from "preact";
 import type { ClusterNode, Device, MessageAnswer } from "../../api.gen";
 import { t } from "../../i18n/i18n";
-import { age, number, percent, when } from "../../lib/format";
+import { age, number, percent } from "../../lib/format";
 import { go } from "../../lib/router";
 import { shownName } from "../../lib/label";
 import { change } from "../../actions/change";
-import { cluster, heardAt, me } from "../../live/live";
+import { cluster, me } from "../../live/live";
 import { Act } from "../../parts/act";
 import { ask } from "../../parts/dialog";
 import { Icon } from "../../parts/icon";
@@ -14,6 +14,7 @@ import { model } from "../../parts/gpus";
 import { Said } from "../../parts/said";
 import { Bar } from "../../parts/spark";
 import { toast } from "../../parts/toast";
+import { Heartbeat, Silence } from "./heartbeat";
 import { Warning, type Shared } from "./warnings";
 
 async function drain(d: Device, on: boolean, now = false): Promise<void> {
@@ -29,7 +30,6 @@ export function Machine({ device: d, node, shared, children }: { device: Device;
   const off = me.value?.role === "admin" ? "" : t("cluster.admin");
   const models = [...new Set((d.gpus ?? []).map((g) => model(g.name)))];
   const away = d.state !== "active";
-  const heard = heardAt.value.get(d.id);
   const share = (s: { used: number; total: number }) => (s.total ? s.used / s.total : 0);
   const size = (s: { used: number; total: number }) => `${number(s.used / 2 ** 30)} / ${number(s.total / 2 ** 30)} GiB`;
   return (
@@ -45,6 +45,7 @@ export function Machine({ device: d, node, shared, children }: { device: Device;
           {!away && <span class="figure"><b>{t("cluster.ram")}</b> {d.memory.total ? size(d.memory) : t("cluster.na")}</span>}
           {!away && <span class="figure disk"><b>{t("cluster.disk")}</b> <Bar share={share(d.disk)} high={0.9} /> {d.disk.total ? percent(share(d.disk)) : t("cluster.na")}</span>}
         </div>
+        <Heartbeat device={d} />
         {/* The second click of a double click would meet the opposite action. */}
         <span onClickCapture={(e) => e.detail > 1 && e.stopPropagation()}>
           <Act class={d.draining ? "" : "bare"} off={off} run={() => drain(d, !d.draining)}>{t(d.draining ? "cluster.resume" : "cluster.drain")}</Act>
@@ -56,13 +57,14 @@ export function Machine({ device: d, node, shared, children }: { device: Device;
       </header>
       {away && d.state !== "unreachable" && (
         <p class="note warn">
-          {heard ? t("cluster.away", { age: age(new Date(heard).toISOString()), time: when(heard) }) : t("cluster.never")}
+          <Silence device={d} />
           {!!d.running?.length && <> · {t("cluster.away.holds", { list: d.running.map((id) => `#${id}`).join(", ") })}</>}
         </p>
       )}
       {d.warnings?.map((w) => !shared.has(w) && <Warning key={w} device={d} text={w} />)}
       {d.strays?.map((s) => <p key={s.token} class="note row"><span class="warn"><Icon name="warning" size={14} /></span><span>#{s.experiment}: <Said of={s} field="reason" /></span></p>)}
-      {d.gpus?.length ? <ul>{children}</ul> : <p class="note muted">{t(d.no_exec ? "cluster.noexec" : "cluster.nogpu")}</p>}
+      {!d.gpus?.length && <p class="note muted">{t(d.no_exec ? "cluster.noexec" : "cluster.nogpu")}</p>}
+      {!!(d.gpus?.length || d.running?.length) && <ul>{children}</ul>}
     </section>
   );
 }

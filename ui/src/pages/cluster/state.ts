@@ -1,4 +1,4 @@
-import type { GPU } from "../../api.gen";
+import type { Device, GPU } from "../../api.gen";
 import { outsiders } from "../../parts/gpus";
 
 /** The users of a GPU, whether through the queue or outside it. */
@@ -10,4 +10,10 @@ export function usersOf(g: GPU): string[] {
 /** Whether one experiment holds both GPUs exclusively. */
 export function together(a: GPU | undefined, b: GPU): boolean {
   return !!a && a.experiment !== null && a.experiment === b.experiment && (a.holders?.length ?? 0) < 2 && (b.holders?.length ?? 0) < 2;
+}
+
+/** The runs on a machine that hold none of its GPUs. */
+export function cpuRuns(d: Device): number[] {
+  const holders = (d.gpus ?? []).flatMap((g) => g.holders ?? []);
+  return (d.running ?? []).filter((id) => !holders.some((h) => h.experiment === id));
 }
