@@ -69,6 +69,7 @@ func TestClone(t *testing.T) {
 			t.Errorf("the sweep asks for %+v", got)
 		}
 		x.see(".toast a[href='/projects/cats?sweep=5']")
+		x.walk("/execute?from=2")
 		x.click(".origin a", "entire sweep")
 		x.read("Rerun of sweep #1", ".origin")
 	})

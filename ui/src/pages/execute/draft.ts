@@ -3,6 +3,7 @@ import { et } from "../../i18n/execute";
 import { get } from "../../lib/http";
 import { kept } from "../../lib/keep";
 import { toast } from "../../parts/toast";
+import { commandLine, configOf, type CommandLine } from "./command-line";
 import type { Value } from "./yaml";
 
 /** The experiment that a draft was cloned from, with the inherited data that is not in the text. */
@@ -18,7 +19,7 @@ export interface Origin extends Omit<Stored, "config" | "name"> {
 /** The submission being edited. */
 export interface Draft {
   config: string;
-  /** The form's values for a script, which has no cvlab block to hold them. */
+  /** The form's values for a script or a command line, which have no cvlab block to hold them. */
   options?: Record<string, Value>;
   /** Whether a script runs as a Slurm job. By default it does if it has #SBATCH lines. */
   sbatch?: boolean;
@@ -60,11 +61,32 @@ export function replace(next: Draft): void {
   if (saved) endNotice = toast(et("shelved"), { undo: () => replace(old) });
 }
 
-/** Marks the draft as submitted, and clears the name, which applied only to that submission. */
-export function submitted(): void {
-  const { name: _, ...rest } = draft.value;
+/** A draft without what applies to one submission only. */
+function detached({ name: _name, from: _from, ...rest }: Draft): Draft {
+  return rest;
+}
+
+/** Ends a rerun or a continuation. The text stays, as the config of a new run. */
+export function closeOrigin(): void {
+  const old = draft.value;
+  if (!old.from) return;
+  draft.value = detached(old);
+  endNotice?.();
+  const { from, name = "" } = old;
+  // Text that was entered since stays too, because it may be an edited copy of the original's.
+  endNotice = toast(et("clone.closed", { id: from.id }), { undo: () => revise({ from, name, ...(!draft.value.config.trim() && { config: old.config }) }) });
+}
+
+/**
+ * Marks a draft as submitted. A rerun or a continuation leaves an empty editor, because its text
+ * alone would run without the original's code, variables and checkpoint.
+ */
+export function submitted(sent: Draft): void {
+  const now = draft.value;
   endNotice?.(); // its Undo would appear next to the submission's
-  draft.value = { ...rest, edited: false };
+  if (now.from?.id !== sent.from?.id) return; // the user has loaded another one meanwhile
+  const unchanged = now.config === sent.config;
+  draft.value = sent.from && unchanged ? { config: "" } : { ...detached(now), edited: !unchanged };
 }
 
 /** Loads an experiment, or its entire sweep, as a draft. */
@@ -82,16 +104,29 @@ export function isScript(text: string): boolean {
   return (/^\s*#!/.test(text) || directive.test(text)) && !/^(\{"|---|[\w.-]+:(\s|$))/.test(first);
 }
 
+/** The command that a text consists of, or null if it is a config or a script. */
+export const commandOf = (text: string): CommandLine | null => (isScript(text) ? null : commandLine(text));
+
+/** Whether a text can hold the form's values itself. */
+export const isConfig = (text: string): boolean => !isScript(text) && !commandLine(text);
+
 /** Whether a draft's script runs as a Slurm job. */
 export const isSlurmJob = (d: Draft): boolean => d.sbatch ?? directive.test(d.config);
 
-/** Converts the form's values for a script to request fields. */
+/** Converts the form's values to request fields. */
 function fieldsOf(options: Record<string, Value>): AddRequest {
   const typed = (key: string, v: Value): unknown => {
     if (["gpus", "cpus", "retries"].includes(key)) return /^\d+$/.test(`${v}`) ? Number(v) : v;
     return ["preemptible", "resumable", "tty"].includes(key) ? v === "true" : v;
   };
   return Object.fromEntries(Object.entries(options).filter(([, v]) => v.length).map(([key, v]) => [key, typed(key, v)]));
+}
+
+/** The fields that say what to run. Plain words are sent as cvlab run -- sends them. */
+function programOf(d: Draft): AddRequest {
+  if (isScript(d.config)) return { script: d.config, sbatch: isSlurmJob(d) };
+  const line = commandLine(d.config);
+  return line?.words ? { command: line.words } : { config: line ? configOf(line) : d.config };
 }
 
 /**
@@ -102,7 +137,7 @@ export function request(d: Draft, device: string): AddRequest {
   const options = fieldsOf(d.options ?? {});
   if (device) delete options.gpus;
   return {
-    ...(isScript(d.config) ? { ...options, script: d.config, sbatch: isSlurmJob(d) } : { config: d.config }),
+    ...(!isConfig(d.config) && options), ...programOf(d),
     ...(device && { device }), ...(d.from?.code && { code: d.from.code }), ...(d.name?.trim() && { name: d.name.trim() }),
     ...(d.snapshot && { environment_snapshots: [d.snapshot.tree] }),
   };
@@ -114,9 +149,11 @@ export function submission(d: Draft, device: string): [path: string, body: Clone
   return [`/api/queue/${d.from.id}/clone`, { ...request(d, device), keep_env: d.from.own ? d.from.env : [], ...(d.from.continues && { continue: true }) }];
 }
 
+export const originTitle = (from: Origin): string => et(from.continues ? "continue.of" : "clone.of", { id: from.id });
+
 /** A short description by which the user can recognize a draft. */
 export function summary(d: Draft): string {
   const lines = d.config.split("\n").map((line) => line.trim()).filter(Boolean);
-  const text = [d.from && et(d.from.continues ? "continue.of" : "clone.of", { id: d.from.id }), ...lines.slice(0, 4)].filter(Boolean).join(" · ");
+  const text = [d.from && originTitle(d.from), ...lines.slice(0, 4)].filter(Boolean).join(" · ");
   return text.length > 90 ? `${text.slice(0, 90)}…` : text;
 }

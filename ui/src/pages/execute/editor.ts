@@ -4,7 +4,7 @@ import { yaml } from "@codemirror/lang-yaml";
 import { HighlightStyle, bracketMatching, indentOnInput, indentUnit, syntaxHighlighting } from "@codemirror/language";
 import { lintGutter, setDiagnostics } from "@codemirror/lint";
 import { EditorState, Prec } from "@codemirror/state";
-import { EditorView, drawSelection, highlightActiveLine, keymap, lineNumbers } from "@codemirror/view";
+import { EditorView, drawSelection, highlightActiveLine, keymap, lineNumbers, type ViewUpdate } from "@codemirror/view";
 import { tags } from "@lezer/highlight";
 import type { Problem } from "../../api.gen";
 import { complete, type Words } from "./complete";
@@ -61,8 +61,16 @@ const ownReplacing = EditorView.domEventHandlers({
   },
 });
 
+/** Whether an edit has replaced or deleted all of the text. */
+function replacesAll(u: ViewUpdate): boolean {
+  const old = u.startState.doc.toString();
+  let all = false;
+  u.changes.iterChangedRanges((from, to) => (all ||= to > from && !old.slice(0, from).trim() && !old.slice(to).trim()));
+  return all;
+}
+
 /** Puts the editor into an element. label names it; changed hears each new text, submit Ctrl+Enter; words says what can be completed. */
-export function edit(parent: HTMLElement, text: string, label: string, changed: (text: string) => void, submit: () => void, words: () => Words): Editor {
+export function edit(parent: HTMLElement, text: string, label: string, changed: (text: string, replaced: boolean) => void, submit: () => void, words: () => Words): Editor {
   const view = new EditorView({
     parent,
     state: EditorState.create({
@@ -80,7 +88,7 @@ export function edit(parent: HTMLElement, text: string, label: string, changed: 
         lineNumbers(), EditorView.lineWrapping, lintGutter(), history(), drawSelection(), highlightActiveLine(), bracketMatching(), indentOnInput(), indentUnit.of("  "),
         yaml(), syntaxHighlighting(colours), look, ownReplacing, keymap.of([...defaultKeymap, ...historyKeymap]),
         EditorView.contentAttributes.of({ "aria-label": label, tabindex: "0", spellcheck: "false", "data-begin": "" }),
-        EditorView.updateListener.of((u) => u.docChanged && changed(u.state.doc.toString())),
+        EditorView.updateListener.of((u) => u.docChanged && changed(u.state.doc.toString(), replacesAll(u))),
       ],
     }),
   });

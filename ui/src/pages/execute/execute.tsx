@@ -20,7 +20,8 @@ import { Act } from "../../parts/act";
 import { ask } from "../../parts/dialog";
 import { MenuButton } from "../../parts/menu";
 import { toast } from "../../parts/toast";
-import { cloneOf, draft, isScript, replace, request, revise, shelved, submission, submitted, summary } from "./draft";
+import { configOf } from "./command-line";
+import { cloneOf, closeOrigin, commandOf, draft, isConfig, originTitle, replace, request, revise, shelved, submission, submitted, summary } from "./draft";
 import { Form, type Options } from "./form";
 import { Kept } from "./origin";
 import { Plan, refusals, Start } from "./plan";
@@ -111,8 +112,7 @@ type Editing = typeof import("./editor");
 /** The options of the current draft, or null if they cannot be edited now. */
 function useOptions(editing: Editing | null): Options | null {
   const { config, options, snapshot } = draft.value;
-  const script = isScript(config);
-  const values = useMemo(() => (script ? options ?? {} : editing?.readOptions(config)), [config, options, editing]);
+  const values = useMemo(() => (isConfig(config) ? editing?.readOptions(config) : options ?? {}), [config, options, editing]);
   useEffect(() => {
     if (values && snapshot && values.environment !== snapshot.path) revise({ snapshot: undefined });
   }, [values, snapshot]);
@@ -121,17 +121,18 @@ function useOptions(editing: Editing | null): Options | null {
     values,
     set: (changes) => {
       const d = draft.value;
-      if (script) revise({ options: { ...d.options, ...changes }, edited: true });
+      if (!isConfig(d.config)) revise({ options: { ...d.options, ...changes }, edited: true });
       else revise({ config: Object.entries(changes).reduce((text, [key, value]) => editing!.writeOption(text, key, value), d.config), edited: !d.starter });
     },
   };
 }
 
-/** Whether pasted text is a whole config or script, rather than an addition to the current one. */
+/** Whether pasted text is a whole config, script or command line, rather than an addition to the current one. */
 function isWhole(text: string, { topKeys }: Editing): boolean {
+  if (!isConfig(text)) return true;
   const keys = topKeys(text);
-  if (!keys.length) return isScript(text) || /^[\w.-]+:.*\n[^]*^[\w.-]+:/m.test(text);
-  return keys.length > 1 || keys[0] === "cvlab" || keys[0] === "project";
+  if (!keys.length) return /^[\w.-]+:.*\n[^]*^[\w.-]+:/m.test(text);
+  return keys.length > 1 || ["cvlab", "project", "command"].includes(keys[0]!);
 }
 
 export default function Execute() {
@@ -145,7 +146,8 @@ export default function Execute() {
   const device = query.get("device") ?? "";
   const cloning = query.has("from");
   const empty = !d.config.trim();
-  const body = empty || cloning ? "" : JSON.stringify(request(d, device));
+  const line = commandOf(d.config);
+  const body = empty || cloning || line?.mistake ? "" : JSON.stringify(request(d, device));
   const { plan, wrong, checked } = usePlan(body);
   /** The request that the user submitted while it was being validated. */
   const submittedEarly = useRef("");
@@ -154,7 +156,15 @@ export default function Execute() {
   known.current = useRead<ConfigKeys>("/api/queue/keys", 0).answer;
   useList("status=running"); // shows who uses which GPU in the picker
   const submit = () => document.querySelector<HTMLButtonElement>(".submit .main")?.click();
-  const write = (config: string) => config !== draft.value.config.replace(/\r\n?/g, "\n") && revise({ config, edited: true, starter: false });
+  const write = (config: string, replaced = false): void => {
+    if (config === draft.value.config.replace(/\r\n?/g, "\n")) return;
+    if (replaced) closeOrigin(); // the new text may have nothing to do with that run
+    revise({ config, edited: true, starter: false });
+  };
+  const toConfig = (): void => {
+    revise({ config: configOf(line!), options: {}, edited: true });
+    options?.set(d.options ?? {});
+  };
 
   useEffect(() => {
     let mounted = true;
@@ -203,16 +213,17 @@ export default function Execute() {
   }, [place.value.search]);
 
   const count = checked && plan ? plan.count : 0;
-  const off = cloning || !checked ? et("checking") : empty ? et("empty") : wrong ? [et("wrong"), wrong.errors?.[0] ? said(wrong.errors[0], "message") : said(wrong, "detail")].join(": ") : "";
+  const off = cloning || !checked ? et("checking") : empty ? et("empty") : line?.mistake ? et(line.mistake) : wrong ? [et("wrong"), wrong.errors?.[0] ? said(wrong.errors[0], "message") : said(wrong, "detail")].join(": ") : "";
   const add = async () => {
     const mistake = plan?.mistake ?? plan?.doubts?.[0];
     const text = mistake ? [said(mistake, "message"), said(mistake, "hint")].join("; ") : et("sure.text");
     const yes = count > 1 ? et("add.n", { n: number(count) }) : t("execute.add");
     if ((mistake || count > 50) && !(await ask({ title: count > 1 ? et("sure", { n: number(count) }) : et("sure.one"), text, yes, bad: !!mistake }))) return;
-    const made = (await change<Added>("POST", ...submission(draft.value, device)))?.experiments ?? [];
+    const sent = draft.value;
+    const made = (await change<Added>("POST", ...submission(sent, device)))?.experiments ?? [];
     if (!made.length) return;
     take(made);
-    submitted();
+    submitted(sent);
     if (place.value.pathname === "/execute") setQuery({ device: null });
     setLast(made[0]!);
     announce(made);
@@ -257,16 +268,17 @@ export default function Execute() {
               {last && <a href={last.sweep ? `/queue?sweep=${last.sweep}` : `/runs/${last.id}`}>{et(last.sweep ? "last.sweep" : "last", { id: last.sweep ?? last.id })}</a>}
             </div>
             <div class="text" ref={editorBox}>
-              {!editing && <textarea data-begin aria-label={et("config")} spellcheck={false} value={d.config} onInput={(e) => write(e.currentTarget.value)} />}
+              {!editing && <textarea data-begin aria-label={et("config")} spellcheck={false} value={d.config} onInput={(e) => write(e.currentTarget.value, !e.currentTarget.value.trim())} />}
             </div>
           </div>
           <div class="plan" role="region" aria-label={et("plan")} aria-live="polite" tabIndex={0}>
-            {d.from && !cloning && <Kept from={d.from} />}
-            <Plan plan={plan} wrong={wrong} config={d.config} loading={cloning} go={(line, column) => editor.current?.go(line, column)} write={write} />
+            {d.from && !cloning && <Kept from={d.from} name={d.name} />}
+            <Plan plan={plan} wrong={wrong} draft={d} line={line} loading={cloning} go={(...at) => editor.current?.go(...at)} write={write} toConfig={toConfig} />
           </div>
         </div>
         <div class="submit foot" onClickCapture={submitLater}>
           <Start plan={cloning ? null : plan} />
+          {d.from && !cloning && <span class="tag">{originTitle(d.from)}</span>}
           <Act class="main" off={off} run={add}>{count > 1 ? et("add.n", { n: number(count) }) : t("execute.add")} <kbd>Ctrl ↵</kbd></Act>
         </div>
       </div>

@@ -4,7 +4,7 @@ import { number } from "../../lib/format";
 import { Command } from "../../parts/copy";
 import { Icon } from "../../parts/icon";
 import { Said } from "../../parts/said";
-import { revise, type Origin } from "./draft";
+import { closeOrigin, originTitle, revise, type Origin } from "./draft";
 
 function Drop({ label, run }: { label: string; run: () => void }) {
   return <button type="button" class="bare" aria-label={label} title={label} onClick={run}><Icon name="close" size={12} /></button>;
@@ -15,20 +15,22 @@ function Line({ title, children }: { title: string; children: ComponentChildren 
 }
 
 /** The data that a clone inherits from its experiment, besides the text in the editor. */
-export function Kept({ from }: { from: Origin }) {
+export function Kept({ from, name }: { from: Origin; name: string | undefined }) {
   const env = from.env ?? [];
   const secrets = (from.secrets ?? []).join(", ");
   const unknown = (from.unknown ?? []).join(", ");
   const other = new URLSearchParams([["from", `${from.id}`], ...from.sets.map((s) => ["set", s]), ...(from.whole ? [] : [["whole", "1"]])]);
-  const title = et(from.continues ? "continue.of" : "clone.of", { id: from.id });
+  const title = originTitle(from);
   return (
     <section class="origin" aria-label={title}>
       <div class="row">
         <h2><a href={`/runs/${from.id}`}>{from.whole && from.sweep ? et("clone.sweep", { id: from.sweep }) : title}</a></h2>
         <span class="muted space">{et(from.continues ? "continue.text" : "clone.text")}</span>
         {from.sweep !== null && !from.continues && <a href={`/execute?${other}`}>{from.whole ? et("clone.one", { id: from.id }) : et("clone.whole", { n: number(from.count) })}</a>}
+        <Drop label={et("clone.close", { id: from.id })} run={closeOrigin} />
       </div>
       <dl>
+        {name && <Line title={et("name")}>{name}<Drop label={et("clone.name.drop")} run={() => revise({ name: "" })} /></Line>}
         {from.sets.length > 0 && (
           <Line title={et("clone.changed")}>
             {from.sets.map((s) => <code key={s}>{s}</code>)}
@@ -45,8 +47,8 @@ export function Kept({ from }: { from: Origin }) {
         )}
         {env.length > 0 && (
           <Line title={et("clone.env")}>
-            {!from.own ? <span class="warn">{et("clone.env.foreign", { names: env.join(", "), user: from.user })}</span> : env.map((name) => (
-              <span key={name} class="badge"><code>{name}</code><Drop label={et("clone.env.drop", { name })} run={() => revise({ from: { ...from, env: env.filter((x) => x !== name) } })} /></span>
+            {!from.own ? <span class="warn">{et("clone.env.foreign", { names: env.join(", "), user: from.user })}</span> : env.map((key) => (
+              <span key={key} class="badge"><code>{key}</code><Drop label={et("clone.env.drop", { name: key })} run={() => revise({ from: { ...from, env: env.filter((x) => x !== key) } })} /></span>
             ))}
           </Line>
         )}

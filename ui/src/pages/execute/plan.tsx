@@ -7,6 +7,7 @@ import { st } from "../../i18n/slicing";
 import { hasCause } from "../../lib/causes";
 import { bytes, duration, number } from "../../lib/format";
 import { ChosenFiles } from "../../parts/chosen";
+import { Command } from "../../parts/copy";
 import { aboutRange, details } from "../../parts/estimate";
 import { Icon } from "../../parts/icon";
 import { Inputs, inputsOf } from "../../parts/inputs";
@@ -15,6 +16,8 @@ import { SearchPreview } from "../../parts/search";
 import { ReceivedSecrets } from "../../parts/secrets";
 import { Skeleton } from "../../parts/skeleton";
 import { requestedGPUs } from "../../parts/request";
+import type { CommandLine } from "./command-line";
+import type { Draft } from "./draft";
 
 function Places({ list, go }: { list: readonly Problem[]; go: (line: number, column: number) => void }) {
   return (
@@ -87,24 +90,31 @@ export function Start({ plan: p }: { plan: Preview | null }): JSX.Element {
 interface Props {
   plan: Preview | null;
   wrong: Wrong | null;
-  config: string;
+  draft: Draft;
+  /** The draft's text as a command, if it is one. */
+  line: CommandLine | null;
   /** Set while the config is still being fetched. */
   loading: boolean;
   go: (line: number, column: number) => void;
   write: (config: string) => void;
+  /** Turns the command line into a config. */
+  toConfig: () => void;
 }
 
 /**
  * A preview of the experiments that a config would create, or its problems with their positions.
  */
-export function Plan({ plan: p, wrong, config, loading, go, write }: Props) {
+export function Plan({ plan: p, wrong, draft: { config, from }, line, loading, go, write, toConfig }: Props) {
   if (loading) return <Skeleton />;
   if (!config.trim()) return <><p class="muted">{et("empty")}</p><p class="muted">{et("complete.hint")}</p></>;
+  if (line?.mistake) return <section id="execute-wrong"><h2 class="bad badge"><Icon name="warning" />{et("line.wrong")}</h2><p>{et(line.mistake)}</p></section>;
   if (wrong) {
+    const mayBeCommand = !line && !/^[\w.-]+:\s/m.test(config);
     return (
       <section id="execute-wrong">
         <h2 class="bad badge"><Icon name="warning" />{et("wrong")}</h2>
         {wrong.errors?.length ? <Places list={wrong.errors} go={go} /> : <p><Said of={wrong} field={wrong.detail ? "detail" : "title"} how /> <Said of={wrong} field="hint" /></p>}
+        {mayBeCommand && <p class="muted">{et("line.prompt")}</p>}
       </section>
     );
   }
@@ -170,8 +180,10 @@ export function Plan({ plan: p, wrong, config, loading, go, write }: Props) {
       {!!p.secrets?.length && <section><h2>{t("received")}</h2><ReceivedSecrets list={p.secrets} /></section>}
       {command.length > 0 && (
         <section class="plan-command">
-          <div class="row"><h2>{et(p.count > 1 ? "command.first" : "command")}</h2><button type="button" class="link" onClick={() => go(...commandAt(config))}>{et("command.edit")}</button></div>
+          <div class="row"><h2>{et(p.count > 1 ? "command.first" : "command")}</h2><button type="button" class="link" onClick={line ? toConfig : () => go(...commandAt(config))}>{et(line ? "line.config" : "command.edit")}</button></div>
           <code class="command">{p.spec.shell && command.length === 3 ? command[2] : shellLine(command)}</code>
+          <p class="muted">{from?.code ? et("directory.code", { id: from.id }) : et("directory.new")}</p>
+          {line && !from?.code && <><p class="muted">{et("directory.ship")}</p><Command text={`cvlab run -- ${shellLine(line.words ?? ["bash", "-c", line.text])}`} /></>}
         </section>
       )}
       {options.length > 0 && (
