@@ -24,7 +24,7 @@ import (
 
 var record = flag.Bool("record", false, "record logs of the newest state version; those of released versions are never written anew")
 
-var releasedVersions = []int{fsm.Oldest, fsm.Version11, fsm.Version17, fsm.Version18}
+var releasedVersions = []int{fsm.Oldest, fsm.Version11, fsm.Version17, fsm.Version18, fsm.Version19}
 
 // digestEvery is the number of entries between state digests in a recorded log. Long logs use a
 // larger interval.
@@ -54,11 +54,14 @@ func TestRecordedLogs(t *testing.T) {
 	}
 }
 
-// TestRecordedLogsOfRules applies the logs of the unit tests of release b8f37b99, with that
-// release's digests. They have commands of version 18 that recordLogs lacks, such as Transfer.
+// TestRecordedLogsOfRules applies the logs of a release's unit tests, with that release's digests.
+// They have commands that recordLogs lacks, such as Transfer. The file of version 19 also has the
+// log of that release's data directory in cmd/cvlab/testdata, with ChooseFiles among its commands.
 func TestRecordedLogsOfRules(t *testing.T) {
 	t.Parallel()
-	replay(t, filepath.Join("testdata", "recorded", "18-rules.log.gz"))
+	for _, name := range []string{"18-rules.log.gz", "19-rules.log.gz"} {
+		t.Run(name, func(t *testing.T) { replay(t, filepath.Join("testdata", "recorded", name)) })
+	}
 }
 
 func recordedIn(version int) string {
@@ -66,7 +69,7 @@ func recordedIn(version int) string {
 }
 
 // replay reads a file whose lines are "log NAME", an entry, or "digest HEX" with the expected state
-// at that point.
+// at that point. An empty line is an index that raft used for itself.
 func replay(t *testing.T, path string) {
 	file, err := os.Open(path)
 	if err != nil {
@@ -102,6 +105,9 @@ func replay(t *testing.T, path string) {
 			continue
 		}
 		index++
+		if line == "" {
+			continue
+		}
 		if _, err := state.Apply(index, []byte(line)); err != nil {
 			t.Fatalf("log %q: %v", name, err)
 		}

@@ -11,7 +11,7 @@ import (
 
 // State versions. The result of applying an entry never changes within a version. A cluster moves
 // to a later version through a Raise, once all its machines support it. A new cluster starts at the
-// newest version. Releases use 1, 11, 17 and 18, and pass through 2 to 10 on the way to 11. No
+// newest version. Releases use 1, 11, 17, 18 and 19, and pass through 2 to 10 on the way to 11. No
 // release writes 12 to 16, so data at those versions is refused.
 //
 //	1  messages are stored as English text
