@@ -18,6 +18,8 @@ import (
 
 	"github.com/klauspost/compress/s2"
 	"github.com/klauspost/compress/zstd"
+
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 // The identity under which testdata/genreleased.py runs a release.
@@ -175,6 +177,7 @@ func (s *fixtureScan) text(name string, data []byte) {
 }
 
 func TestFixturesDescribeNoRealMachine(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	scan := newFixtureScan()
 	fixtures := os.DirFS(releasedFixtures)

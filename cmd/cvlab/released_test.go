@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"log/slog"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -16,6 +17,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
+	"github.com/deveronica/cvlab/cluster/raftlog"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/root"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
@@ -38,8 +42,14 @@ import (
 //
 //	export.tar.*      an export of its projects
 //	messages.txt      the codes of its messages
+//
+// Only state version 18 has:
+//
 //	metrics.tar.*     the output and files of runs, in every format that has metrics
 //	metricnames.json  the metrics that it read from those
+//
+// From state version 19 on, aged.tar.* has data.tar.*, state.backup and holds.json of the same node
+// at a later time, when it had a Raft snapshot and log entries after that.
 const releasedFixtures = "testdata/released"
 
 var releasedDir = flag.String("released", releasedFixtures,
@@ -142,6 +152,67 @@ func (r release) open(m *machine) {
 	m.terminate()
 	m.restart()
 	r.compare(m, true)
+}
+
+// A lab of some age starts from a snapshot of its state, and replays only the log after that.
+func TestReleasedSnapshotAndLogTailOpen(t *testing.T) {
+	needs.Slow(t)
+	forEachReleaseWith(t, "aged.tar.*", func(t *testing.T, r release) {
+		dir := t.TempDir()
+		r.extract(t, "aged", dir)
+		aged := release(filepath.Join(dir, "aged"))
+		m := aged.unpack(t, "data")
+		snapshot, tail := m.compactLog()
+		const early, late = "논문", "only-in-the-log-tail" // names of experiments
+		for _, place := range []struct {
+			name        string
+			content     []byte
+			early, late bool
+		}{
+			{"the snapshot", snapshot, true, false},
+			{"the log tail", tail, false, true},
+			{"holds.json", aged.read(t, "holds.json"), true, true},
+		} {
+			for name, want := range map[string]bool{early: place.early, late: place.late} {
+				if got := bytes.Contains(place.content, []byte(name)); got != want {
+					t.Fatalf("%s contains %s: %t, want %t", place.name, name, got, want)
+				}
+			}
+		}
+		aged.open(m)
+	})
+}
+
+// compactLog returns a stopped machine's only snapshot and the log entries after it. It deletes the
+// earlier entries, which raft would do only in a log that is too large for a fixture. The machine
+// then cannot make up for an unreadable snapshot by replaying them.
+func (m *machine) compactLog() (snapshot, tail []byte) {
+	l := m.lab
+	l.t.Helper()
+	log, err := raftlog.Open(raftlog.Options{
+		Dir: filepath.Join(m.Dir, "raft"), Member: true, Logger: slog.New(slog.DiscardHandler),
+	})
+	l.must(err)
+	defer func() { l.must(log.Close()) }()
+	snapshots, err := log.Snapshots.List()
+	if len(snapshots) != 1 {
+		l.t.Fatalf("found %d snapshots, want one (%v)", len(snapshots), err)
+	}
+	meta, content, err := log.Snapshots.Open(snapshots[0].ID)
+	l.must(err)
+	defer content.Close()
+	snapshot, err = io.ReadAll(content)
+	l.must(err)
+
+	last, err := log.Entries.LastIndex()
+	l.must(err)
+	for index := meta.Index + 1; index <= last; index++ {
+		var entry raft.Log
+		l.must(log.Entries.GetLog(index, &entry))
+		tail = append(tail, entry.Data...)
+	}
+	l.must(log.Entries.DeleteRange(1, meta.Index))
+	return snapshot, tail
 }
 
 // State version 11 acknowledged entries that were in raft/journal and not yet in raft.db.

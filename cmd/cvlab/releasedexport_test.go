@@ -88,19 +88,23 @@ func (m *machine) wantImported(line api.Imported, dir fs.FS) {
 var notImported = map[string][]string{
 	"describes its place in the former cluster": {
 		"id", "index", "order", "priority", "sweep", "rerun_of", "created_at", "waited_seconds",
-		"secrets", "resumable", "files_deleted", "disk_bytes",
+		"secrets", "resumable", "files_deleted", "disk_bytes", "continues",
 	},
 	"describes its machines": {
 		"node", "node_id", "nodes", "gpus", "gpu_seconds", "idle_gpu_seconds", "work_dir",
 	},
-	"describes its attempts, which become one": {"attempt", "attempts", "restart", "timeline"},
+	"describes its attempts, which become one": {
+		"attempt", "attempts", "restart", "timeline", "conditions",
+	},
+	"is shown only for a generated name":       {"label"},
 	"is replaced by the run's own config.yaml": {"config", "params"},
 	"is imported as English text":              {"codes"},
 }
 
 // specNotImported lists the options of a submission that an import leaves out.
 var specNotImported = []string{
-	"env", "gpu_memory", "inputs", "max_parallel", "options", "retries", "time_limit_s",
+	"after", "chosen_files", "env", "files", "gpu_memory", "inputs", "max_parallel", "options",
+	"retries", "time_limit_s",
 }
 
 // dropUnimported reduces a run to the fields that an import must keep.
@@ -130,8 +134,8 @@ func (m *machine) projectSettings(name string) map[string]any {
 	return project
 }
 
-// importedFiles returns the SHA-256 of each file that an imported run has, by its path. The run has
-// one attempt, with the logs of all attempts, and with the files of earlier ones in .attempts.
+// importedFiles returns the attemptFiles.Files of an imported run. The run has one attempt, with
+// the logs of all attempts, and with the files of earlier ones in .attempts.
 func (l *lab) importedFiles(record releasedRecord, dir fs.FS) map[string]string {
 	l.t.Helper()
 	files := map[string]string{}
@@ -151,11 +155,32 @@ func (l *lab) importedFiles(record releasedRecord, dir fs.FS) map[string]string 
 		for name, content := range l.readTree(dir, source) {
 			files[path.Join(target, strings.TrimPrefix(name, source))] = sha256Hex(content)
 		}
+		for name, to := range l.exportedLinks(dir, part.Dir) {
+			link := path.Join(target, strings.TrimPrefix(name, "files/"))
+			files[link] = "link to " + path.Join(path.Dir(link), to)
+		}
 	}
 	if len(logs) > 0 {
 		files[".cvlab/out.log"] = sha256Hex(strings.Join(logs, ""))
 	}
 	return files
+}
+
+// exportedLinks returns the targets of the links that a part's files.json lists, by path. Exports
+// have that file from state version 19 on.
+func (l *lab) exportedLinks(dir fs.FS, part string) map[string]string {
+	l.t.Helper()
+	text := l.readOptional(dir, path.Join(part, "files.json"))
+	if text == "" {
+		return nil
+	}
+	links := map[string]string{}
+	for name, file := range decodeJSON[map[string]struct{ Link string }](l.t, []byte(text)) {
+		if file.Link != "" {
+			links[name] = file.Link
+		}
+	}
+	return links
 }
 
 // commandHeading matches the comments in command.sh, which name the run's ID and variables.

@@ -21,7 +21,7 @@ import (
 // the API, so that they hold for any storage format.
 
 // versionsWithRuns lists the state versions whose fixtures have those runs.
-var versionsWithRuns = []int{fsm.Version17, fsm.Version18}
+var versionsWithRuns = []int{fsm.Version17, fsm.Version18, fsm.Version19}
 
 // attemptFiles describes files that an attempt left.
 type attemptFiles struct {
@@ -116,6 +116,9 @@ func TestReleasedRunsContinue(t *testing.T) {
 				if released >= fsm.Version18 {
 					m.continueRunsOfVersion18()
 				}
+				if released >= fsm.Version19 {
+					m.continueRunsOfVersion19()
+				}
 				for _, attempt := range r.holds(t).Attempts {
 					m.wantFiles(attempt)
 				}
@@ -158,19 +161,32 @@ func (m *machine) continueRunsOfVersion18() {
 	m.wantCompleted("dataset-replaced", 1, "revised sample\n")
 
 	// The stored --on-resume finds the release's checkpoint, and the curve spans both binaries.
-	m.wantCompleted("unfinished-curve", 3, "Epoch 9/9 loss: 0.1 val_acc: 0.95\n")
-	curve := "step,val_acc\n"
-	for epoch := 1; epoch <= 9; epoch++ {
-		curve += fmt.Sprintf("%d,0.%[1]d5\n", epoch)
-	}
-	run := decodeJSON[api.Detail](m.lab.t, []byte(m.must("show", "unfinished-curve", "--json")))
-	m.wantCurves(run.ID, curve)
+	m.wantNineEpochs("unfinished-curve", 3)
 
 	// The stored rule reads the output of a new run.
 	m.must("rerun", "ruled", "--name", "ruled-again")
 	m.wantCompleted("ruled-again", 1, "Round 2 reached 0.75\n")
-	run = decodeJSON[api.Detail](m.lab.t, []byte(m.must("show", "ruled-again", "--json")))
+	run := decodeJSON[api.Detail](m.lab.t, []byte(m.must("show", "ruled-again", "--json")))
 	m.wantCurves(run.ID, "step,val/quality\n1,0.25\n2,0.75\n")
+}
+
+// continueRunsOfVersion19 continues the runs that testdata/releasedtrainings.py made.
+func (m *machine) continueRunsOfVersion19() {
+	m.must("release", "continued-held", "training-held", "evaluation-held")
+	m.wantNineEpochs("continued-held", 3) // it counts on from the attempts of its original
+	m.wantCompleted("evaluation-held", 1, "weights of epoch 2\n")
+}
+
+// wantNineEpochs checks that a run of releasedresults.py's fit.sh completes with its whole curve.
+func (m *machine) wantNineEpochs(name string, attempt int) {
+	m.lab.t.Helper()
+	m.wantCompleted(name, attempt, "Epoch 9/9 loss: 0.1 val_acc: 0.95\n")
+	curve := "step,val_acc\n"
+	for epoch := 1; epoch <= 9; epoch++ {
+		curve += fmt.Sprintf("%d,0.%[1]d5\n", epoch)
+	}
+	run := decodeJSON[api.Detail](m.lab.t, []byte(m.must("show", name, "--json")))
+	m.wantCurves(run.ID, curve)
 }
 
 // The release died together with a job that was overwriting epoch 1, so it never examined the final

@@ -32,6 +32,7 @@ from typing import Any
 import releasedmetrics
 import releasedresults
 import releasedruns
+import releasedtrainings
 from releasednode import (
     DATA,
     ENV,
@@ -48,7 +49,7 @@ from releasednode import (
 )
 
 # The commit of each release, by its state version.
-RELEASES = {1: "c9d313b", 11: "e41a3922", 17: "636ba69a", 18: "b8f37b99"}
+RELEASES = {1: "c9d313b", 11: "e41a3922", 17: "636ba69a", 18: "b8f37b99", 19: "23094862"}
 
 # fixtures_test.go checks the two IDs.
 MACHINE_ID = "0123456789abcdef0123456789abcdef"
@@ -70,6 +71,8 @@ PROC_FILES = {
     "/proc/meminfo": "MemTotal: 67108864 kB\nMemFree: 60000000 kB\nMemAvailable: 60000000 kB",
 }
 PROVIDER_PORT = 9000
+# Copying files to the archive and measuring them continue for a while after a run has ended.
+SETTLE_SECONDS = 15
 
 SWEEP = """project: sweep
 lr: [0.1, 0.01, 0.001]
@@ -288,8 +291,47 @@ def record_metric_names(out: Path) -> None:
     DATA.mkdir()
 
 
-def generate(version: int, out: Path) -> None:
+def record_data(node: subprocess.Popen[bytes], version: int, routes: list[str], out: Path) -> None:
+    """Records the node's responses and a backup, stops it, and packs its data directory."""
+    holds = responses(routes)
+    if version >= 17:
+        holds["datasets"] = api("/api/datasets")
+        holds["attempts"] = [
+            releasedruns.attempt_files(e["id"], a["number"])
+            for e in with_files(holds["experiments"])
+            for a in e["attempts"]
+        ]
     if version >= 18:
+        holds["curves"] = releasedresults.curves(with_files(holds["experiments"]))
+        holds["prometheus"] = releasedresults.prometheus_families()
+    write_json(out / "holds.json", holds)
+    cvlab("backup", str(WORK / "state.backup"))
+    (out / "state.backup").write_bytes((WORK / "state.backup").read_bytes())
+    node.send_signal(signal.SIGTERM)
+    node.wait()
+    pack(out / "data.tar.gz")
+
+
+def age() -> None:
+    """Makes the node take a snapshot of its state, and changes that state afterwards."""
+    snapshots = DATA / "raft/snapshots"
+    if any(snapshots.iterdir()):
+        raise RuntimeError("data.tar.gz has a snapshot, so no fixture would replay the whole log")
+    # A node takes a snapshot once its log amounts to 1,500 small entries.
+    for i in range(1500):
+        api("/api/queue/1", {"notes": f"note {i}"}, "PATCH")
+    wait_for("a snapshot", lambda: any(s.suffix != ".tmp" for s in snapshots.iterdir()))
+
+    # released_test.go looks for this name.
+    last = submit("echo last", name="only-in-the-log-tail", device="cpu")
+    api("/api/queue/1", {"notes": "changed after the snapshot"}, "PATCH")
+    cvlab("resume", HOST)
+    releasedruns.wait_for_status(last, "completed")
+    wait_until_idle()  # the paused run of the snapshot has continued
+
+
+def generate(version: int, out: Path) -> None:
+    if version == 18:  # the only release whose metric names are checked
         record_metric_names(out)
     node = start_node()
     history_of_version_1()
@@ -307,31 +349,23 @@ def generate(version: int, out: Path) -> None:
         api(f"/api/queue/{last}")
     if version >= 18:  # first, because the history of version 17 leaves the node drained
         releasedresults.history_of_version_18()
+    if version >= 19:
+        releasedtrainings.history_of_version_19()
     if version >= 17:
         routes += releasedruns.history_of_version_17()
-    # Copying files to the archive and measuring them continue for a while after a run has ended.
-    time.sleep(15)
-    holds = responses(routes)
-    if version >= 17:
-        holds["datasets"] = api("/api/datasets")
-        holds["attempts"] = [
-            releasedruns.attempt_files(e["id"], a["number"])
-            for e in with_files(holds["experiments"])
-            for a in e["attempts"]
-        ]
+    time.sleep(SETTLE_SECONDS)
     if version >= 18:
-        holds["curves"] = releasedresults.curves(with_files(holds["experiments"]))
-        holds["prometheus"] = releasedresults.prometheus_families()
         releasedresults.export()
         pack(out / "export.tar.gz", releasedresults.EXPORT, "export")
-    write_json(out / "holds.json", holds)
-    cvlab("backup", str(WORK / "state.backup"))
-    (out / "state.backup").write_bytes((WORK / "state.backup").read_bytes())
     (out / "openapi.json").write_text(cvlab("openapi"))
     write_json(out / "commands.json", dict(sorted(commands().items())))
-    node.send_signal(signal.SIGTERM)
-    node.wait()
-    pack(out / "data.tar.gz")
+    record_data(node, version, routes, out)
+    if version >= 19:
+        node = start_node()
+        age()
+        time.sleep(SETTLE_SECONDS)
+        record_data(node, version, routes, WORK / "aged")
+        pack(out / "aged.tar.gz", WORK / "aged", "aged")
     if version >= 17:
         releasedruns.cut_power(start_node())
         pack(out / "killed.tar.gz")
