@@ -13,12 +13,12 @@ import (
 	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
-// The commits of the releases. Their data and messages must remain readable forever.
+// The commits of the releases that tests build. The data of all releases is in releasedFixtures.
 const (
 	firstRelease  = "c9d313b"  // state version 1
 	secondRelease = "e41a3922" // state version 11
-	thirdRelease  = "636ba69a" // state version 17
 	fourthRelease = "b8f37b99" // state version 18
+	lastRelease   = "23094862" // state version 19
 )
 
 // releasedBuild lets concurrent tests share one build.

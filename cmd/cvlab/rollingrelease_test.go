@@ -15,9 +15,9 @@ import (
 
 func TestRollingUpgradeFromTheSecondRelease(t *testing.T) { upgradeNodeByNode(t, secondRelease, 11) }
 
-func TestRollingUpgradeFromTheThirdRelease(t *testing.T) { upgradeNodeByNode(t, thirdRelease, 17) }
+func TestRollingUpgradeFromTheFourthRelease(t *testing.T) { upgradeNodeByNode(t, fourthRelease, 18) }
 
-func TestRollingUpgradeFromTheLastRelease(t *testing.T) { upgradeNodeByNode(t, fourthRelease, 18) }
+func TestRollingUpgradeFromTheLastRelease(t *testing.T) { upgradeNodeByNode(t, lastRelease, 19) }
 
 // upgradeNodeByNode upgrades a cluster of a release while users submit through every node and jobs
 // run on every node. Whenever a node is down, the others must have the files of its latest run.
