@@ -69,12 +69,15 @@ func TestWaysOutOfARerun(t *testing.T) {
 		leave func()
 	}{
 		{"the panel is closed", func() { x.click(".origin [aria-label^=Close]") }},
-		{"another config is pasted over it", func() {
+		{"another config is pasted over it on a later visit", func() {
+			x.reload()
 			x.click(".cm-content")
 			x.press("Ctrl+a")
 			x.paste("lr: 0.1\ncvlab: {command: other}\n")
 		}},
-		{"the editor is emptied", func() {
+		{"a continuation's text is replaced", func() {
+			x.walk("/execute?from=1&continue=1")
+			x.read("Continue #1", ".submit")
 			x.clearConfig()
 			x.write("python3 other.py")
 		}},
@@ -98,6 +101,7 @@ func TestWaysOutOfARerun(t *testing.T) {
 	}
 	t.Run("an edit, an undone close and a saved draft keep the rerun, and say so", func(t *testing.T) {
 		rerun()
+		x.reload()
 		x.clearConfig()
 		x.read("no longer uses", ".toasts")
 		x.click(".toast:last-child button", "Undo")

@@ -151,6 +151,8 @@ export default function Execute() {
   const { plan, wrong, checked } = usePlan(body);
   /** The request that the user submitted while it was being validated. */
   const submittedEarly = useRef("");
+  /** The run that a link has loaded during this visit of the page. */
+  const opened = useRef(0);
   const options = useOptions(editing);
   const known = useRef<ConfigKeys | null>(null);
   known.current = useRead<ConfigKeys>("/api/queue/keys", 0).answer;
@@ -158,7 +160,11 @@ export default function Execute() {
   const submit = () => document.querySelector<HTMLButtonElement>(".submit .main")?.click();
   const write = (config: string, replaced = false): void => {
     if (config === draft.value.config.replace(/\r\n?/g, "\n")) return;
-    if (replaced) closeOrigin(); // the new text may have nothing to do with that run
+    // A whole new text may have nothing to do with that run. But a user who has just opened a rerun
+    // wants its code, which a browser cannot ship otherwise.
+    const { from } = draft.value;
+    const wantsCode = from?.id === opened.current && !from.continues;
+    if (replaced && !wantsCode) closeOrigin();
     revise({ config, edited: true, starter: false });
   };
   const toConfig = (): void => {
@@ -208,7 +214,8 @@ export default function Execute() {
     // So that a reload preserves the edits.
     const done = () => place.value === here && setQuery({ template: null, from: null, set: null, whole: null, continue: null });
     if (template) replace({ config: template.config, edited: false });
-    if (cloning) void clone(Number(query.get("from")), query.getAll("set"), query.has("whole"), query.has("continue")).then(done);
+    if (cloning) opened.current = Number(query.get("from"));
+    if (cloning) void clone(opened.current, query.getAll("set"), query.has("whole"), query.has("continue")).then(done);
     else if (template) done();
   }, [place.value.search]);
 
