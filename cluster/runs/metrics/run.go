@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -126,11 +125,12 @@ func (r *Run) Update(ctx context.Context, now time.Time, complete bool) (changed
 // isSuperseded reports whether s is a Trainer's state of which a later version has been read. Each
 // version repeats the whole history, so two of them would pass for two trainings.
 func (r *Run) isSuperseded(s *source) bool {
-	if path.Base(s.File) != formats.TrainerState {
+	trainer := formats.TrainerOf(s.File)
+	if trainer == "" {
 		return false
 	}
 	for _, o := range r.sources {
-		if o != s && path.Base(o.File) == formats.TrainerState && o.Size > 0 && o.Mtime >= s.Mtime {
+		if o != s && formats.TrainerOf(o.File) == trainer && o.Size > 0 && o.Mtime >= s.Mtime {
 			return true
 		}
 	}

@@ -132,21 +132,18 @@ func Skipped(name string) bool {
 // MostLikely gives those of a run's files that are read, and says how many more there are than may
 // be.
 func MostLikely(files []runs.File) (found []string, left int) {
-	var state runs.File // the newest trainer_state.json, which each checkpoint of Hugging Face has
+	var states []runs.File
 	for _, f := range files {
 		switch {
 		case mlflow.Owner(f.Path) != "": // read by lookAtStores
 		case !Holds(f.Path) || f.LooksSupplied(): // what came with shipped code is a table of data
 		case path.Base(f.Path) != TrainerState:
 			found = append(found, f.Path)
-		case !f.Modified.Before(state.Modified):
-			state = f
+		default:
+			states = append(states, f)
 		}
 	}
-	if state.Path != "" {
-		found = append(found, state.Path)
-	}
-	found = withoutJournaled(found)
+	found = withoutJournaled(append(found, newestStates(states)...))
 	if len(found) > MaxFiles {
 		slices.SortStableFunc(found, func(a, b string) int { return cmp.Compare(likely(a), likely(b)) })
 		found, left = found[:MaxFiles], len(found)-MaxFiles
@@ -198,10 +195,6 @@ func Worth(key string) int {
 	}
 	return Worthless
 }
-
-// TrainerState is the file in which Hugging Face's Trainer saves all that it has logged, including
-// what it logged before it resumed.
-const TrainerState = "trainer_state.json"
 
 // IsEvents reports whether a file is one of TensorBoard.
 func IsEvents(file string) bool { return strings.Contains(file, ".tfevents.") }
