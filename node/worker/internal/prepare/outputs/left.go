@@ -48,6 +48,7 @@ func (f Finder) Find(ctx context.Context) (left fsm.Left) {
 	}
 	experiment := filepath.Dir(f.RunDir)
 	seen.Paths = append(seen.Paths, f.strays(experiment)...)
+	seen.Paths = slices.DeleteFunc(seen.Paths, f.isKeptByNode)
 	if len(seen.Paths) == 0 && !seen.Partial {
 		return left
 	}
@@ -82,6 +83,12 @@ func (f Finder) Find(ctx context.Context) (left fsm.Left) {
 		left.Guessed = places.Summarize(roots, fsm.MaxLeft)
 	}
 	return left
+}
+
+// isKeptByNode reports whether a path is among the node's links to earlier saves. The supervisor
+// finds a checkpoint there after the job has replaced it.
+func (f Finder) isKeptByNode(path string) bool {
+	return subpath.Within(path, filepath.Join(f.NodeDir, "attempts"))
 }
 
 // strays returns the entries that cvlab has not made in a directory above the run directory. A job

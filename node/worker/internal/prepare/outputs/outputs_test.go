@@ -174,15 +174,16 @@ func TestInheritedWritesAreFoundWithoutTheirRecord(t *testing.T) {
 	}
 }
 
-func TestAShellHistoryIsNotReported(t *testing.T) {
-	f := Finder{RunDir: filepath.Join(t.TempDir(), "7/1")}
+// cvlab-kit replaces its state.pt, of which the node has kept a link.
+func TestAReplacedCheckpointIsNotReported(t *testing.T) {
+	f := Finder{RunDir: filepath.Join(t.TempDir(), "7/1"), NodeDir: "/node"}
 	state := workdir.State(f.RunDir)
 	write(t, state, "seen.json")
-	seen := `{"paths": ["/home/ana/.bash_history", "/home/ana/loss_history"], "final": true}`
+	seen := `{"paths": ["/node/attempts/1-77/kept-1/checkpoints/state.pt", "/node/data/a"], "final": true}`
 	if err := os.WriteFile(filepath.Join(state, "seen.json"), []byte(seen), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if left := f.Find(t.Context()); !slices.Equal(left.Paths, []string{"/home/ana/loss_history"}) {
+	if left := f.Find(t.Context()); !slices.Equal(left.Paths, []string{"/node/data/a"}) {
 		t.Errorf("got %+v", left)
 	}
 }
