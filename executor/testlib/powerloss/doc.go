@@ -18,6 +18,8 @@
 //		return errors.New("what was saved is lost")
 //	})
 //
+// Disk.Fail makes operations fail, as on a full or broken disk.
+//
 // The file system runs in a child process. A Go process that maps a file which it serves itself, as
 // bbolt would, deadlocks when a page fault coincides with a garbage collection. The child
 // re-executes the calling program, so TestMain or main must start with:

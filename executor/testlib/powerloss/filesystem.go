@@ -25,9 +25,16 @@ type node struct {
 func (n *node) change(op, name string, do func() syscall.Errno) syscall.Errno {
 	n.volume.mu.Lock()
 	defer n.volume.mu.Unlock()
+	description := op + " " + path.Join(".", n.Path(n.Root()), name)
+	if n.volume.fails(description) {
+		if op == "fsync" {
+			n.file.set(n.file.synced.resized(n.file.now.size))
+		}
+		return syscall.ENOSPC
+	}
 	errno := do()
 	if errno == 0 {
-		n.volume.changed(op + " " + path.Join(".", n.Path(n.Root()), name))
+		n.volume.changed(description)
 	}
 	return errno
 }

@@ -42,6 +42,8 @@ type volume struct {
 	now    Moment
 	// crashes holds each distinct image since recording started, by its key. It is nil until then.
 	crashes map[string]crashPoint
+	fault   Fault
+	failed  []string // the operations that fault has failed
 }
 
 // crashPoint is an image, and the latest moment at which a power cut produces it.
@@ -78,12 +80,14 @@ type request struct {
 	Loss  Loss
 	Crash int // index into the last list of crashes
 	Dir   string
+	Fault Fault
 }
 
 type response struct {
 	Error   string
 	Now     Moment
 	Crashes []crashPoint
+	Failed  []string
 }
 
 type server struct {
@@ -137,6 +141,10 @@ func (s *server) handle(req request, resp *response) error {
 		syncTree(v.root)
 		v.crashes = map[string]crashPoint{}
 		v.changed("the start")
+	case "fail":
+		resp.Failed = v.failed
+		v.failed = nil
+		v.fault = req.Fault
 	case "crashes":
 		s.crashes = nil
 		for _, c := range v.crashes {

@@ -156,7 +156,8 @@ func (c *Catalog) read(run runs.Ref) (stored, error) {
 }
 
 // write replaces the snapshot in a slot atomically. A durable one is synced after its content.
-func (c *Catalog) write(slot string, s *snapshot.Snapshot, durable bool) error {
+// pins holds the content that may not be durable yet, and is nil if there is none.
+func (c *Catalog) write(slot string, s *snapshot.Snapshot, pins *store.Pins, durable bool) error {
 	data, err := s.Encode()
 	if err != nil {
 		return err
@@ -164,7 +165,7 @@ func (c *Catalog) write(slot string, s *snapshot.Snapshot, durable bool) error {
 	dir := c.runDir(s.Run)
 	if !durable {
 		err = errors.Join(os.MkdirAll(dir, 0o700), atomicfile.WriteCached(filepath.Join(dir, slot), data, 0o600))
-	} else if err = errors.Join(c.Store.Sync(), os.MkdirAll(dir, 0o700), atomicfile.SyncDir(c.runsDir())); err == nil {
+	} else if err = errors.Join(c.Store.Sync(pins), os.MkdirAll(dir, 0o700), atomicfile.SyncDir(c.runsDir())); err == nil {
 		err = atomicfile.Write(filepath.Join(dir, slot), data, 0o600)
 	}
 	if err != nil {
@@ -213,7 +214,7 @@ func (c *Catalog) Put(s *snapshot.Snapshot) error {
 		}
 	}
 	// The first snapshot of a short run can be taken again from its directory.
-	if err := c.write(slot, s, packed || len(before) > 0 || !c.Owns(s.Run)); err != nil {
+	if err := c.write(slot, s, pins, packed || len(before) > 0 || !c.Owns(s.Run)); err != nil {
 		return err
 	}
 	after := maps.Clone(before)
@@ -267,7 +268,7 @@ func (c *Catalog) Update(experiment uint64, obsolete []snapshot.ID, release map[
 				s.Entries[i].Dropped = e.Content.Size > 0 && !retained[e.Content]
 			}
 			if !slices.Equal(s.Entries, old.Entries) {
-				if err := c.Store.WithReserve(func() error { return c.write(slot, s, true) }); err != nil {
+				if err := c.Store.WithReserve(func() error { return c.write(slot, s, nil, true) }); err != nil {
 					return err
 				}
 				after[slot] = s

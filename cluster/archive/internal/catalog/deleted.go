@@ -44,7 +44,7 @@ func (c *Catalog) ForgetDeleted(run runs.Ref) error {
 		if s == old {
 			continue
 		}
-		if err = c.Store.WithReserve(func() error { return c.write(slot, s, true) }); err != nil {
+		if err = c.Store.WithReserve(func() error { return c.write(slot, s, nil, true) }); err != nil {
 			break
 		}
 		after[slot] = s

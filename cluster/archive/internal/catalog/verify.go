@@ -145,7 +145,7 @@ func (c *Catalog) Run(ctx context.Context) error {
 	lost := int64(0)
 	suspect := c.Store.Cut()
 	for pause := time.Duration(0); c.Passes.Sleep(ctx, passes.ArchiveScrub, pause) == nil; pause = syncEvery {
-		err := c.Store.Sync()
+		err := c.Store.Sync(nil)
 		if time.Since(scrubbed) >= scrubEvery {
 			next, serr := c.Store.Scrub(pack)
 			if serr != nil {

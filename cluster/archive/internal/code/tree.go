@@ -99,7 +99,7 @@ func (ts *Trees) Save(ctx context.Context, tree iter.Seq2[TreeFile, error]) (sto
 	if err != nil {
 		return store.Digest{}, fmt.Errorf("save a tree of files: %w: %w", fs.ErrInvalid, err)
 	}
-	return ts.keepTree(data)
+	return ts.keepTree(data, pins)
 }
 
 // linkStays reports whether a link points into its own tree.
@@ -124,13 +124,13 @@ func (ts *Trees) List() ([]store.Digest, error) {
 	return list, nil
 }
 
-// keepTree makes a tree durable whose chunks are here.
-func (ts *Trees) keepTree(data []byte) (store.Digest, error) {
+// keepTree makes a tree durable whose chunks are here, and held by pins.
+func (ts *Trees) keepTree(data []byte, pins *store.Pins) (store.Digest, error) {
 	d := store.Sum(data)
 	if old, err := os.ReadFile(ts.treePath(d)); err == nil && bytes.Equal(old, data) {
 		return d, nil
 	}
-	if err := ts.Store.Sync(); err != nil {
+	if err := ts.Store.Sync(pins); err != nil {
 		return store.Digest{}, err
 	}
 	if err := atomicfile.Write(ts.treePath(d), data, 0o600); err != nil {

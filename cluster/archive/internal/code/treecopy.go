@@ -24,7 +24,7 @@ func (ts *Trees) Plant(data []byte) error {
 			return fmt.Errorf("store %s: %w", e.Path, store.ErrMissing)
 		}
 	}
-	_, err = ts.keepTree(data)
+	_, err = ts.keepTree(data, pins)
 	return err
 }
 
@@ -168,7 +168,7 @@ func (ts *Trees) fetchTreeFrom(ctx context.Context, d store.Digest, node string)
 				return err
 			}
 		}
-		_, err = ts.keepTree(data)
+		_, err = ts.keepTree(data, pins)
 		return err
 	})
 }

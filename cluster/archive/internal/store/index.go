@@ -86,7 +86,10 @@ func openIndex(dir string) (*index, error) {
 		}
 	}
 	x.anew = true
-	return x, x.reset()
+	if err := x.reset(); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return x, nil
 }
 
 // reset empties the table.
@@ -119,13 +122,14 @@ func bootID() string {
 	return strings.Repeat("?", 36)
 }
 
-// cover makes the table durable and notes that all packs up to number are in it.
-func (x *index) cover(number uint32) error {
-	if err := x.file.Sync(); err != nil {
-		return fmt.Errorf("write the index of the archive: %w", err)
+// sync makes the table durable. After a failure, reads return what is really on the disk, so that
+// put writes again all that is missing there.
+func (x *index) sync() error {
+	err := x.file.Sync()
+	if err != nil {
+		uncache(x.file)
 	}
-	x.covered = number
-	return x.writeHead()
+	return err
 }
 
 func indexKey(d Digest) [12]byte { return [12]byte(d[:12]) }
@@ -273,7 +277,10 @@ func (x *index) double() error {
 		err = x.copyTo(big)
 	}
 	if err == nil {
-		err = big.cover(x.covered)
+		err = big.writeHead()
+	}
+	if err == nil {
+		err = f.Sync()
 	}
 	if err == nil {
 		err = os.Rename(x.path+".new", x.path)

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 
 	"golang.org/x/sys/unix"
 
@@ -98,6 +98,10 @@ type packWriter struct {
 	file   *os.File
 	size   int64
 	rows   []row
+
+	syncing sync.Mutex // after Store.mu
+	durable int64      // bytes that are synced
+	failed  error      // of a sync; it is never repeated
 }
 
 func newPack(dir string, number uint32) (*packWriter, error) {
@@ -155,39 +159,54 @@ func writeAll(f *os.File, pieces [][]byte, at int64) error {
 	return nil
 }
 
-// seal writes the table, makes the pack durable and closes it. Only then may the index name its
-// chunks: the kernel can write the index first, and a chunk that it names is never stored again.
+// seal writes the table and makes the pack durable.
 func (p *packWriter) seal() error {
 	table := encodeTable(p.rows)
+	end := p.size + int64(len(table))
 	_, err := p.file.WriteAt(table, p.size)
 	if err == nil {
-		err = p.file.Truncate(p.size + int64(len(table)))
+		err = p.file.Truncate(end)
 	}
 	if err == nil {
-		err = syncPack(p.file.Name())
+		err = p.syncTo(end)
 	}
 	if err != nil {
 		return fmt.Errorf("finish a pack: %w", err)
 	}
-	return p.file.Close()
+	return nil
 }
 
-// syncPack makes a pack durable.
+// syncTo makes the first size bytes durable. Calls take turns, because the kernel reports a failure
+// to only one of them.
+func (p *packWriter) syncTo(size int64) error {
+	p.syncing.Lock()
+	defer p.syncing.Unlock()
+	if p.failed == nil && size > p.durable {
+		if p.failed = p.file.Sync(); p.failed == nil {
+			p.durable = size
+		}
+		uncache(p.file) // what lies here is seldom read soon: leave the memory to the jobs
+	}
+	return p.failed
+}
+
+// state returns how many bytes are durable, and the error of a sync that has failed.
+func (p *packWriter) state() (durable int64, failed error) {
+	p.syncing.Lock()
+	defer p.syncing.Unlock()
+	return p.durable, p.failed
+}
+
+// syncPack makes a pack durable that another process has written. After a failure, reads return
+// what is really on the disk.
 func syncPack(name string) error {
 	f, err := os.Open(name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil // pruned since
-	}
 	if err != nil {
 		return fmt.Errorf("sync a pack: %w", err)
 	}
 	defer f.Close()
-	if err := f.Sync(); err != nil {
-		return fmt.Errorf("sync a pack: %w", err)
-	}
-	// What lies here is seldom read soon: leave the memory to the jobs. Only a hint.
-	_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED)
-	return nil
+	defer uncache(f)
+	return f.Sync()
 }
 
 func encodeTable(rows []row) []byte {

@@ -59,7 +59,8 @@ func TestPowerLossWhileStoring(t *testing.T) {
 	s := open(t, filepath.Join(disk.Dir, "archive", "packs"))
 	s.limit = 5000 // two chunks
 	all := promises{}
-	for i, sync := range []func() error{s.Sync, s.Sync, s.Close} {
+	sync := func() error { return s.Sync(nil) }
+	for i, sync := range []func() error{sync, sync, s.Close} {
 		var texts []string
 		for j := range 3 {
 			texts = append(texts, string(noise(uint64(3*i+j), 3000)))
@@ -80,7 +81,7 @@ func TestPowerLossWhilePruning(t *testing.T) {
 			s := open(t, filepath.Join(disk.Dir, "archive", "packs"))
 			s.limit = 4000
 			older := write(t, s, noise(0, 5000)) // fills a pack that is retained
-			must(t, s.Sync())
+			must(t, s.Sync(nil))
 			small, large := noise(1, 100), noise(2, 3000)
 			used := write(t, s, small)
 			write(t, s, large)
@@ -122,7 +123,7 @@ func TestPowerLossAfterAKill(t *testing.T) {
 
 			s := open(t, dir)
 			write(t, s, text)
-			must(t, s.Sync())
+			must(t, s.Sync(nil))
 			disk.EachCrash(promises{string(text): disk.Now()}.check)
 		})
 	}
@@ -134,7 +135,7 @@ func TestPowerLossAfterTheIndexHasGrown(t *testing.T) {
 	s.limit = 1
 	text := noise(1, 3000)
 	write(t, s, text)
-	must(t, s.Sync())
+	must(t, s.Sync(nil))
 	disk.Settle()
 	must(t, s.index.double())
 	disk.EachCrash(promises{string(text): 0}.check)
@@ -148,6 +149,6 @@ func TestPowerLossAfterRenew(t *testing.T) {
 	must(t, s.Renew())
 	text := noise(1, 3000)
 	write(t, s, text)
-	must(t, s.Sync())
+	must(t, s.Sync(nil))
 	disk.EachCrash(promises{string(text): disk.Now()}.check)
 }

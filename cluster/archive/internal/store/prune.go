@@ -50,10 +50,15 @@ func (s *Store) Prune(ctx context.Context, used func(keep func(Content) error) e
 	var end uint32
 	err := s.WithReserve(func() error {
 		s.mu.Lock()
-		defer s.mu.Unlock()
 		err := s.sealLocked()
-		live, end, s.keepLate = newFilter(s.index.entries), s.next, true
-		return err
+		live = newFilter(s.index.entries + uint64(len(s.fresh)))
+		end = s.last + 1
+		s.keepLate = true
+		s.mu.Unlock()
+		if err != nil {
+			return err
+		}
+		return s.Sync(nil) // if a move fails, the index still has the old place
 	})
 	defer func() {
 		s.mu.Lock()
@@ -97,10 +102,12 @@ func (s *Store) Prune(ctx context.Context, used func(keep func(Content) error) e
 				return true
 			}
 			failed = cmp.Or(failed, s.WithReserve(func() (err error) {
+				moves := s.Pin()
+				defer moves.Release()
 				if gone, err = s.thin(n, live, tenths); !gone {
 					return err
 				}
-				if err := s.Sync(); err != nil { // what was moved is durable before its old place goes
+				if err := s.Sync(moves); err != nil { // what was moved is durable before its old place goes
 					return err
 				}
 				return s.removePack(n)

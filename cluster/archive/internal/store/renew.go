@@ -37,7 +37,6 @@ func (s *Store) Renew() error {
 	if err != nil {
 		return err
 	}
-	next := s.next
 	if s.pack != nil {
 		err = s.pack.file.Close()
 		s.pack = nil
@@ -47,8 +46,9 @@ func (s *Store) Renew() error {
 	s.last = 0
 	clear(s.fresh)
 	clear(s.here)
-	err = errors.Join(err, s.recover())
-	s.next = max(s.next, next) // readers may still refer to old pack names
+	if failed := s.recover(); failed != nil {
+		return errors.Join(failed, os.Remove(table.path)) // so that it is still Gone
+	}
 	s.lost.Add(1)
 	return err
 }

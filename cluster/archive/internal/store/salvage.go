@@ -5,6 +5,9 @@ package store
 func (s *Store) salvage(n uint32) error {
 	s.pruning.Lock()
 	defer s.pruning.Unlock()
+	if err := s.Sync(nil); err != nil { // so that the index has the pack
+		return err
+	}
 	rows, err := s.mend(n)
 	if err != nil {
 		return err

@@ -27,9 +27,10 @@ type Store struct {
 	mu    sync.Mutex
 	index *index
 	pack  *packWriter      // nil until the first chunk
-	fresh map[Digest]place // what is in pack, and not in the index yet
+	fresh map[Digest]place // what the index does not have durably: in pack, or in newly sealed ones
 	next  uint32           // number of the next pack
-	last  uint32           // the newest pack that is sealed and in the index
+	last  uint32           // the newest pack that is sealed
+	stale bool             // the index lags behind last
 	idle  int64            // bytes that were put since writeOut
 	limit int64            // of a pack in bytes; packLimit but in tests
 	here  map[uint32]bool  // packs that exist; what the index says of others is not believed
@@ -67,9 +68,16 @@ func Open(dir string, logger *slog.Logger) (*Store, error) {
 	if err := s.recover(); err != nil {
 		return nil, errors.Join(err, s.index.close())
 	}
+	if err := s.Sync(nil); err != nil { // a full disk must not keep the content from being read
+		logger.Warn("could not update the index of the archive; will retry", "error", err)
+	}
 	return s, nil
 }
 
+// mostFresh is how many chunks recover collects before it writes them to the index.
+const mostFresh = 1 << 16
+
+// recover finds the chunks that the index lacks. The next Sync adds them to it.
 func (s *Store) recover() error {
 	packs, err := s.packs()
 	if err != nil {
@@ -82,32 +90,36 @@ func (s *Store) recover() error {
 	}
 	s.last = s.index.covered
 	s.cut = len(packs) > 0 && packs[len(packs)-1] > s.index.covered && s.index.boot != bootID()
+	var unwritable error
 	for _, n := range packs {
-		s.next = n + 1
+		s.next = max(s.next, n+1) // after Renew, readers may still refer to old pack names
 		s.here[n] = true
 		if n <= s.index.covered {
 			continue
 		}
 		// Nothing was synced since the index was: after a power cut even a table proves nothing. If only the index was lost, the old packs were synced.
+		unproven := s.index.boot != bootID() && (!s.index.anew || !s.old(n, packs[len(packs)-1]))
+		unsynced := syncPack(packName(s.dir, n)) // the last process may have died while it wrote it
 		rows, err := s.table(n)
-		if errors.Is(err, errNoTable) || s.index.boot != bootID() && !(s.index.anew && s.old(n, packs[len(packs)-1])) {
+		if unproven || unsynced != nil || errors.Is(err, errNoTable) {
 			rows, err = s.mend(n)
-		} else if err == nil {
-			err = syncPack(packName(s.dir, n)) // the last process may have died while it sealed it
 		}
 		if err != nil {
-			// One pack that cannot be read is content that is missing here, and comes again from elsewhere.
-			s.logger.Warn("a pack of the archive cannot be read", "pack", packName(s.dir, n), "error", err)
-			continue
+			// What cannot be read is missing here, and comes again from elsewhere. If only the table
+			// could not be written, Scrub adds it.
+			s.logger.Warn("could not recover a pack of the archive", "pack", packName(s.dir, n), "readable", len(rows), "error", err)
 		}
 		for _, r := range rows {
-			if err := s.index.put(r.digest, place{n, r.offset}); err != nil {
-				return err
-			}
+			s.fresh[r.digest] = place{n, r.offset}
+			s.last = n
 		}
-		s.last = n
+		if len(s.fresh) >= mostFresh && unwritable == nil {
+			s.stale = true
+			unwritable = s.coverLocked(func(wait func() error) error { return wait() }) // nobody may write yet
+		}
 	}
-	return s.index.cover(s.last)
+	s.stale = true // also without new packs, for the boot ID
+	return nil
 }
 
 // old says whether a pack was written so long before the newest one that it was synced since.
@@ -146,24 +158,25 @@ func (s *Store) table(n uint32) ([]row, error) {
 	return readTable(f, info.Size())
 }
 
-// mend gives a table to a pack that has none.
+// mend gives a table to a pack that has none. It returns the whole records even if that fails.
 func (s *Store) mend(n uint32) ([]row, error) {
 	f, err := os.OpenFile(packName(s.dir, n), os.O_RDWR, 0)
 	if err != nil {
 		return nil, fmt.Errorf("repair a pack: %w", err)
 	}
+	defer f.Close()
 	info, err := f.Stat()
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("repair a pack: %w", err), f.Close())
+		return nil, fmt.Errorf("repair a pack: %w", err)
 	}
 	rows, end, err := scan(f, info.Size(), s.codec)
 	if err != nil {
-		return nil, errors.Join(err, f.Close())
+		return nil, err
 	}
-	p := &packWriter{number: n, file: f, size: end, rows: rows}
 	if len(rows) == 0 {
-		return nil, errors.Join(f.Close(), os.Remove(f.Name()))
+		return nil, os.Remove(f.Name())
 	}
+	p := &packWriter{file: f, size: end, rows: rows}
 	return rows, p.seal()
 }
 
@@ -194,7 +207,7 @@ func (s *Store) findLocked(d Digest) (place, bool, error) {
 	return p, ok && s.here[p.pack], err
 }
 
-// Put keeps chunks, which the caller has checked (Check) or made. They are durable after the next Sync, and stay as long as pins are held. A
+// Put keeps chunks, which the caller has checked (Check) or made. They are durable once Sync succeeds for pins, and stay as long as those are held. A
 // process that is killed loses none.
 func (s *Store) Put(pins *Pins, chunks ...Chunk) error {
 	newest, err := s.put(pins, chunks)
@@ -237,12 +250,12 @@ const packRows = 2048
 
 func (s *Store) putLocked(chunks []Chunk) error {
 	if s.pack == nil {
-		p, err := newPack(s.dir, s.next)
+		s.next++ // also after a failure, which may leave an empty file
+		p, err := newPack(s.dir, s.next-1)
 		if err != nil {
 			return err
 		}
 		s.pack = p
-		s.next++
 	}
 	if err := s.pack.add(chunks); err != nil {
 		return err
@@ -252,65 +265,6 @@ func (s *Store) putLocked(chunks []Chunk) error {
 	}
 	if s.pack.size >= s.limit || len(s.pack.rows) >= packRows {
 		return s.sealLocked()
-	}
-	return nil
-}
-
-// sealLocked ends the current pack. If that fails, the pack stays the current one and it is tried again.
-func (s *Store) sealLocked() error {
-	if s.pack == nil || len(s.pack.rows) == 0 {
-		return nil
-	}
-	if err := s.pack.seal(); err != nil {
-		return err
-	}
-	for d, p := range s.fresh {
-		if err := s.index.put(d, p); err != nil {
-			return err
-		}
-	}
-	clear(s.fresh)
-	s.last = s.pack.number
-	s.here[s.last] = true
-	s.pack = nil
-	return nil
-}
-
-// Sync makes everything durable that was put. Others may read and write meanwhile.
-func (s *Store) Sync() error {
-	s.syncing.Lock()
-	defer s.syncing.Unlock()
-	s.mu.Lock()
-	open, last := s.pack, s.last
-	table, covered := s.index.file, s.index.covered
-	s.mu.Unlock()
-	if open != nil { // the others were synced when they were sealed
-		if err := syncPack(packName(s.dir, open.number)); err != nil {
-			return err
-		}
-	}
-	if last == covered {
-		return nil
-	}
-	if err := syncTable(table); err != nil {
-		return err
-	}
-	s.mu.Lock()
-	s.index.covered = last
-	table, err := s.index.file, s.index.writeHead()
-	s.mu.Unlock()
-	if err != nil {
-		return err
-	}
-	// Prune may remove the newest packs next. The head must show that they existed, or their
-	// numbers would be used again while the table still names their chunks.
-	return syncTable(table)
-}
-
-// syncTable syncs the file of the index, unless a larger one, which is synced, has replaced it.
-func syncTable(table *os.File) error {
-	if err := table.Sync(); err != nil && !errors.Is(err, fs.ErrClosed) {
-		return fmt.Errorf("sync the archive: %w", err)
 	}
 	return nil
 }
@@ -410,7 +364,7 @@ func (s *Store) Close() error {
 	if closed {
 		return nil
 	}
-	err = errors.Join(err, s.Sync())
+	err = errors.Join(err, s.Sync(nil))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.pack != nil {
@@ -440,6 +394,7 @@ func (s *Store) Size() (int64, error) {
 type Pins struct {
 	store   *Store
 	digests map[[8]byte]struct{}
+	broken  error // of a sync that has failed meanwhile
 }
 
 // Pin begins to hold chunks.

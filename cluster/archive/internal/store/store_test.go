@@ -107,7 +107,7 @@ func TestAChangeCostsItsOwnSize(t *testing.T) {
 	}
 	next := append(append(bytes.Clone(p[:5<<20]), noise(2, 640<<10)...), p[5<<20:]...)
 	c := write(t, s, next)
-	if err := s.Sync(); err != nil {
+	if err := s.Sync(nil); err != nil {
 		t.Fatal(err)
 	}
 	after, err := s.Size()

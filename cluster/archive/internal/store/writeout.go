@@ -19,7 +19,10 @@ func writeOut(dir string, newest uint32) {
 			continue // pruned since
 		}
 		_ = unix.SyncFileRange(int(f.Fd()), 0, 0, unix.SYNC_FILE_RANGE_WRITE)
-		_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED)
+		uncache(f)
 		f.Close()
 	}
 }
+
+// uncache drops the clean pages of a file from memory. It is only a hint.
+func uncache(f *os.File) { _ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED) }
