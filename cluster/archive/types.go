@@ -23,6 +23,7 @@ import (
 type (
 	Cluster        = peer.Cluster
 	Peer           = peer.Peer
+	Failure        = peer.Failure
 	Digest         = store.Digest
 	Exposed        = catalog.Exposed
 	TreeFile       = code.TreeFile

@@ -146,10 +146,13 @@ func (l *lab) releaseInherited() {
 // deleteRun deletes the files of a finished experiment, which must not affect the others.
 func (l *lab) deleteRun() {
 	a := pick(l, filter(l.attempts, func(a *attempt) bool { return a.retained() && a.experiment.finished })...)
-	if a == nil {
-		return
+	if a != nil {
+		l.delete(a.experiment)
 	}
-	for _, a := range a.experiment.attempts {
+}
+
+func (l *lab) delete(e *experiment) {
+	for _, a := range e.attempts {
 		l.logf("%v is deleted", a)
 		l.update(func() { a.deleted = true })
 		if m := l.home(a); m != nil {
@@ -161,7 +164,9 @@ func (l *lab) deleteRun() {
 			l.logf("%s cannot delete copies: %v", m.id, err)
 		}
 	}
-	if _, err := l.read(l.reader(), a, runs.Output); err == nil {
-		l.violate("a deleted run is readable", "%v", a)
+	for _, a := range e.attempts {
+		if _, err := l.read(l.reader(), a, runs.Output); err == nil {
+			l.violate("a deleted run is readable", "%v", a)
+		}
 	}
 }

@@ -14,6 +14,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/deveronica/cvlab/executor/testlib/powerloss"
 )
 
 var (
@@ -22,6 +24,12 @@ var (
 	steps     = flag.Int("steps", 7, "number of steps in a history")
 	showLog   = flag.Bool("log", false, "print the archives' log with the steps of a failed history")
 )
+
+func TestMain(m *testing.M) {
+	if !powerloss.Serve() {
+		m.Run()
+	}
+}
 
 func TestHistories(t *testing.T) {
 	// Each archive allocates large buffers, which a heap of constant size can reuse.

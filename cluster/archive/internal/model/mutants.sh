@@ -3,14 +3,14 @@
 # Usage: mutants.sh [HISTORIES [PATTERN]]
 #
 # The search for a failure begins at the seed that last found one. After a change to the histories
-# it takes longer, until you enter the seeds that it prints. The budget's mutants need root.
+# it takes longer, until you enter the seeds that it prints. Those of the budget and of failures need root.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 histories=${1:-2000} pattern=${2:-.} survived=0
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-mutant() { # NAME SEED FILE TEXT REPLACEMENT
+mutant() { # NAME SEED FILE TEXT REPLACEMENT [TEST]
 	[[ $1 =~ $pattern ]] || return 0
 	local source
 	source=$(<"$3")
@@ -19,9 +19,9 @@ mutant() { # NAME SEED FILE TEXT REPLACEMENT
 	printf '{"Replace": {"%s": "%s"}}' "$(realpath -s "$3")" "$work/mutant.go" >"$work/overlay.json"
 	go test -c -vet=off -ldflags=-w -overlay "$work/overlay.json" -o "$work/test" ./model
 	# A mutant that only crashes or hangs proves nothing about the checks.
-	"$work/test" -test.failfast -test.timeout 20m -seed "$2" -histories "$histories" >"$work/log" || true
+	"$work/test" -test.run "${6:-TestHistories}" -test.failfast -test.timeout 20m -seed "$2" -histories "$histories" >"$work/log" || true
 	printf '%s: ' "$1"
-	grep -a -m1 -o 'violate .*' "$work/log" || { echo "NOT DETECTED" && survived=1; }
+	grep -a -m1 -o 'violate .*' "$work/log" || { [[ ${6:-} ]] && grep -a -m1 -o 'VIOLATION .*' "$work/log"; } || { echo "NOT DETECTED" && survived=1; }
 }
 
 mutant "verifier exists" 10 plan/plan.go 'case sacrifice && hold&Live != 0:' 'case sacrifice: return Drop{it.Content, removable, nil}; case false:'
@@ -64,4 +64,14 @@ mutant "rule: retired" 8 ../../runs/retention.go '|| Needed(v, token)' ''
 mutant "rule: only pauses" 17 ../../runs/retention.go 'a == nil || a.Class != fsm.ClassPaused' 'a == nil'
 mutant "rule: started over" 38 ../../runs/retention.go 'return !next.IgnoredSave()' 'return true'
 mutant "rule: fallback" 10 ../../runs/retention.go 'len(later) >= 2' 'len(later) >= 1'
+mutant "failure: seal" 1 store/sync.go 'return errors.Join(err, s.rewindLocked(p))
+	}
+	s.last' 'return errors.Join(err, p.file.Close())
+	}
+	s.last' TestEachWriteFails
+mutant "failure: sync" 1 store/pack.go 'return p.failed
+' 'err := p.failed; p.failed = nil; return err
+' TestEachWriteFails
+mutant "failure: other machine" 1 peer/failures.go 'if fl.Avoids(node) {' 'if false {' TestAFailingMachine
+mutant "failure: return" 1 peer/failures.go '.Last) < avoidFor' '.Last) < rememberFor' TestAFailingMachine
 exit "$survived"

@@ -92,6 +92,7 @@ type Topology struct {
 	Cluster  Cluster
 	presence *presence
 	Pool     *Pool
+	Failures Failures
 }
 
 // ErrDeleted is why nothing of a run is read or kept any more. The replicated state says so, and
@@ -201,7 +202,7 @@ func (tp *Topology) WithOther(ctx context.Context, d store.Digest, none error, d
 
 // NewTopology returns the topology of a machine. cluster may be nil.
 func NewTopology(self string, cluster Cluster, copies int, patience time.Duration) *Topology {
-	tp := &Topology{Self: self, copies: copies, Cluster: cluster}
+	tp := &Topology{Self: self, copies: copies, Cluster: cluster, Failures: Failures{byNode: map[string]Failure{}}}
 	if cluster != nil {
 		tp.presence = &presence{self: self, peers: cluster.Peers, patience: patience}
 		tp.Pool = &Pool{dial: cluster.Dial, idle: map[string][]*Link{}, down: map[string]time.Time{}}
@@ -247,7 +248,7 @@ func (tp *Topology) LiveCopies() int { return 1 + max(tp.copies, 1) }
 // of an experiment, of which this machine has one.
 func (tp *Topology) PreferredPeers(experiment uint64, copies int) []string {
 	_, awake := tp.Machines()
-	others := slices.DeleteFunc(Prefer(experiment, awake), func(node string) bool { return node == tp.Self })
+	others := slices.DeleteFunc(tp.Failures.Prefer(experiment, awake), func(node string) bool { return node == tp.Self })
 	return others[:min(len(others), copies-1)]
 }
 

@@ -87,9 +87,11 @@ func (t *tails) rests(name string) bool {
 
 // feed sends to one keeper. It returns from time to time, so that a keeper that has lost its tails
 // is asked again.
-func (f *feeder) feed(ctx context.Context, l *peer.Link) error {
+func (f *feeder) feed(ctx context.Context, l *peer.Link) (err error) {
+	begun := time.Now()
+	defer func() { f.Topo.Failures.Note(ctx, l.Node, begun, err) }()
 	has := map[runs.Ref]*tails{}
-	for begun := time.Now(); ctx.Err() == nil && time.Since(begun) < f.patience/60; _ = capture.Tick(ctx) {
+	for ; ctx.Err() == nil && time.Since(begun) < f.patience/60; _ = capture.Tick(ctx) {
 		f.mu.Lock()
 		list := f.wanted[l.Node]
 		f.mu.Unlock()

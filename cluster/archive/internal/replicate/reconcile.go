@@ -247,7 +247,12 @@ func (rc *Reconciler) send(ctx context.Context, scope catalog.Scope, sends []pla
 		var unread map[store.Content]bool
 		job.Base = rc.Base(job.To.ID, job.Snapshot.Run)
 		err := rc.Transport.Send(ctx, job.To.ID, func(s *transfer.Sender) (err error) {
+			begun := time.Now()
 			unread, err = s.Snapshot(ctx, h, job)
+			rc.Topo.Failures.Note(ctx, job.To.ID, begun, err)
+			if err == nil && len(job.Contents) > len(unread) { // names alone may fit where content does not
+				rc.Topo.Failures.Clear(job.To.ID)
+			}
 			return err
 		})
 		for _, c := range job.Contents {

@@ -175,7 +175,8 @@ func (s *Service) waits(r round, experiment uint64) bool {
 func (s *Service) repairTrees(ctx context.Context, r round) {
 	candidates := slices.DeleteFunc(slices.Clone(r.present), func(node string) bool {
 		reply, ok := r.replies[node]
-		return ok && (reply.Leaving || reply.Room[plan.Essential] <= 0)
+		refuses := ok && (reply.Leaving || reply.Room[plan.Essential] <= 0)
+		return refuses || s.Topo.Failures.Avoids(node)
 	})
 	for _, node := range r.awake {
 		if node == s.Topo.Self {

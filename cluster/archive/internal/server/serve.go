@@ -220,7 +220,8 @@ func (s *session) lacks(p []byte) error {
 		copy(digests[i][:], p[i*len(store.Digest{}):])
 	}
 	lacks, err := s.srv.Store.Lacks(digests, s.pins)
-	if err != nil {
+	// A failed write ends the transfer here, before the rest of a large file is sent in vain.
+	if err := errors.Join(s.failure(), err); err != nil {
 		return s.refuse(err)
 	}
 	reply := make([]byte, len(lacks))

@@ -66,7 +66,7 @@ func (sv *Surveyor) Take(ctx context.Context, scope catalog.Scope, nodes []strin
 	for _, run := range also {
 		r.runs[run] = true
 	}
-	for _, node := range slices.Compact(peer.Prefer(scope.Experiment, append(slices.Clone(nodes), sv.Topo.Self))) {
+	for _, node := range slices.Compact(sv.Topo.Failures.Prefer(scope.Experiment, append(slices.Clone(nodes), sv.Topo.Self))) {
 		if node == sv.Topo.Self || !sv.Topo.Pool.IsDown(node) {
 			r.Machines = append(r.Machines, &plan.Machine{ID: node, Holds: map[store.Content]plan.Hold{}})
 		}
