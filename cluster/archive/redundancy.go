@@ -51,8 +51,9 @@ func (r Redundancy) HandOverCode(ctx context.Context, d Digest, to map[string]bo
 	return r.a.trees.SendTo(ctx, d, to)
 }
 
-// Failing returns the machines to which copies from this one have failed repeatedly of late.
-func (r Redundancy) Failing() map[string]Failure { return r.a.topo.Failures.Failing() }
+// Outcomes returns the machines to which copies from this one have recently succeeded, or failed
+// repeatedly.
+func (r Redundancy) Outcomes() map[string]Outcome { return r.a.topo.Failures.Outcomes() }
 
 // Sent returns how many bytes of content the archive has sent since it was opened.
 func (r Redundancy) Sent() int64 { return r.a.service.Transport.Sent.Load() }

@@ -23,7 +23,7 @@ import (
 type (
 	Cluster        = peer.Cluster
 	Peer           = peer.Peer
-	Failure        = peer.Failure
+	Outcome        = peer.Outcome
 	Digest         = store.Digest
 	Exposed        = catalog.Exposed
 	TreeFile       = code.TreeFile

@@ -98,7 +98,7 @@ func TestEachWriteFails(t *testing.T) {
 func TestAFailingMachineIsAvoidedAndReturns(t *testing.T) {
 	withFaultyDisk(t, powerloss.New(t), func(l *lab, keeper faulty) {
 		l.add(l.newDisk(), ample)
-		failing := l.machines[0].archive.Redundancy().Failing
+		cause := func() string { return l.machines[0].archive.Redundancy().Outcomes()[keeper.id].Cause }
 		// finishSome runs enough experiments that some prefer the keeper, and counts those it gets.
 		finishSome := func() (kept int) {
 			for range 6 {
@@ -117,8 +117,8 @@ func TestAFailingMachineIsAvoidedAndReturns(t *testing.T) {
 
 		keeper.fail(0, math.MaxInt)
 		finishSome()
-		if f := failing(); len(f) != 1 || f[keeper.id].Cause != "no space left on device" {
-			l.violate("a failing machine is not named", "%v", f)
+		if cause() != "no space left on device" {
+			l.violate("a failing machine is not named", "cause: %q", cause())
 		}
 		for _, a := range before {
 			if !keeper.disk.retains(a, model) {
@@ -129,8 +129,8 @@ func TestAFailingMachineIsAvoidedAndReturns(t *testing.T) {
 
 		keeper.fail(0, 0)
 		l.advance(returnedAfter)
-		if kept := finishSome(); kept == 0 || len(failing()) > 0 {
-			l.violate("2: a repaired machine does not return", "it has %d new copies; failing: %v", kept, failing())
+		if kept := finishSome(); kept == 0 || cause() != "" {
+			l.violate("2: a repaired machine does not return", "it has %d new copies; cause: %q", kept, cause())
 		}
 		l.check()
 	})

@@ -73,5 +73,5 @@ mutant "failure: sync" 1 store/pack.go 'return p.failed
 ' 'err := p.failed; p.failed = nil; return err
 ' TestEachWriteFails
 mutant "failure: other machine" 1 peer/failures.go 'if fl.Avoids(node) {' 'if false {' TestAFailingMachine
-mutant "failure: return" 1 peer/failures.go '.Last) < avoidFor' '.Last) < rememberFor' TestAFailingMachine
+mutant "failure: return" 1 peer/failures.go '.At) < avoidFor' '.At) < rememberFor' TestAFailingMachine
 exit "$survived"

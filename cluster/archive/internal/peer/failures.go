@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -20,19 +21,20 @@ const (
 	rememberFor  = 10 * time.Minute
 )
 
-// Failure describes the copies to a machine that have failed in a row.
-type Failure struct {
-	// Cause is the end of the last error, without the paths, which may be private.
-	Cause string    `json:"cause"`
-	Last  time.Time `json:"last"`
-	count int
+// Outcome is how the last copy to a machine has ended.
+type Outcome struct {
+	At time.Time `json:"at"`
+	// Cause is the end of its error, without the paths, which may be private. It is empty after a
+	// success.
+	Cause    string `json:"cause,omitempty"`
+	failures int    // in a row
 }
 
 // Failures tracks the machines that respond, but to which copies fail. It is safe for concurrent
 // use.
 type Failures struct {
 	mu     sync.Mutex
-	byNode map[string]Failure
+	byNode map[string]Outcome
 }
 
 // Note records the error of a copy that began at some time, unless the machine is not to blame.
@@ -43,39 +45,43 @@ func (fl *Failures) Note(ctx context.Context, node string, begun time.Time, err 
 	}
 	fl.mu.Lock()
 	defer fl.mu.Unlock()
-	f := fl.byNode[node]
-	if begun.Before(f.Last) {
+	last := fl.byNode[node]
+	if last.failures > 0 && begun.Before(last.At) {
 		return // one restart of the machine ends all copies that are in progress
 	}
-	if time.Since(f.Last) >= rememberFor {
-		f.count = 0
+	if time.Since(last.At) >= rememberFor {
+		last.failures = 0
 	}
 	text := err.Error()
-	fl.byNode[node] = Failure{strings.TrimSpace(text[strings.LastIndex(text, ": ")+1:]), time.Now(), f.count + 1}
+	fl.byNode[node] = Outcome{time.Now(), strings.TrimSpace(text[strings.LastIndex(text, ": ")+1:]), last.failures + 1}
 }
 
 // Clear records that a machine has stored some content.
 func (fl *Failures) Clear(node string) {
 	fl.mu.Lock()
 	defer fl.mu.Unlock()
-	delete(fl.byNode, node)
+	fl.byNode[node] = Outcome{At: time.Now()}
 }
 
-// Failing returns the machines to which copies have failed repeatedly.
-func (fl *Failures) Failing() map[string]Failure {
+// Outcomes returns the recent successes and repeated failures, by machine.
+func (fl *Failures) Outcomes() map[string]Outcome {
 	fl.mu.Lock()
 	defer fl.mu.Unlock()
-	failing := map[string]Failure{}
-	for node, f := range fl.byNode {
-		if f.count >= failingAfter && time.Since(f.Last) < rememberFor {
-			failing[node] = f
-		}
-	}
-	return failing
+	recent := maps.Clone(fl.byNode)
+	maps.DeleteFunc(recent, func(_ string, o Outcome) bool {
+		undecided := o.failures > 0 && o.failures < failingAfter
+		return undecided || time.Since(o.At) >= rememberFor
+	})
+	return recent
 }
 
 // Avoids reports whether copies should go to another machine for now.
-func (fl *Failures) Avoids(node string) bool { return time.Since(fl.Failing()[node].Last) < avoidFor }
+func (fl *Failures) Avoids(node string) bool {
+	fl.mu.Lock()
+	defer fl.mu.Unlock()
+	last := fl.byNode[node]
+	return last.failures >= failingAfter && time.Since(last.At) < avoidFor
+}
 
 // Prefer is like the function Prefer, but puts the avoided machines last. They still get what has
 // no other place, and what they hold still counts.

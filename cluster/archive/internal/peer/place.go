@@ -202,7 +202,7 @@ func (tp *Topology) WithOther(ctx context.Context, d store.Digest, none error, d
 
 // NewTopology returns the topology of a machine. cluster may be nil.
 func NewTopology(self string, cluster Cluster, copies int, patience time.Duration) *Topology {
-	tp := &Topology{Self: self, copies: copies, Cluster: cluster, Failures: Failures{byNode: map[string]Failure{}}}
+	tp := &Topology{Self: self, copies: copies, Cluster: cluster, Failures: Failures{byNode: map[string]Outcome{}}}
 	if cluster != nil {
 		tp.presence = &presence{self: self, peers: cluster.Peers, patience: patience}
 		tp.Pool = &Pool{dial: cluster.Dial, idle: map[string][]*Link{}, down: map[string]time.Time{}}

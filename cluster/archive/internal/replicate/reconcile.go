@@ -249,7 +249,9 @@ func (rc *Reconciler) send(ctx context.Context, scope catalog.Scope, sends []pla
 		err := rc.Transport.Send(ctx, job.To.ID, func(s *transfer.Sender) (err error) {
 			begun := time.Now()
 			unread, err = s.Snapshot(ctx, h, job)
-			rc.Topo.Failures.Note(ctx, job.To.ID, begun, err)
+			if job.To.Room[plan.Essential] > 0 { // the plan already avoids a machine that says it is full
+				rc.Topo.Failures.Note(ctx, job.To.ID, begun, err)
+			}
 			if err == nil && len(job.Contents) > len(unread) { // names alone may fit where content does not
 				rc.Topo.Failures.Clear(job.To.ID)
 			}
