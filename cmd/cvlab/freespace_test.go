@@ -2,6 +2,9 @@ package main
 
 import (
 	"context"
+	"fmt"
+	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -88,4 +91,28 @@ func TestASuddenDeathLosesWhatWasListed(t *testing.T) {
 	l.wantOutput("node remove m2 --it-is-off", "Lost with the machine: files of 1 run", "experiment 1 lost")
 	l.wantOutput("show lost", "1 file of attempt 1 is lost")
 	l.wantOutput("logs lost", "saved")
+}
+
+func TestStorageNamesAMachineThatFailsToStoreCopies(t *testing.T) {
+	needs.Slow(t)
+	t.Parallel()
+	l := newMeteredLab(t)
+	var obstacles []string // they take the names of the next packs
+	for n := range 1000 {
+		obstacles = append(obstacles, filepath.Join(l.m2.DataDir(), "archive", "packs", fmt.Sprintf("%08x.pack", n)))
+		if err := os.Mkdir(obstacles[n], 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+	l.must(say("run --gpus 0 --device m1 --no-code -- echo result")...)
+	const named = `Copies to m2 fail repeatedly, most recently from m1: file exists\.`
+	l.awaitOutput("storage", named)
+	l.awaitOutput("storage m2", named)
+
+	for _, dir := range obstacles {
+		if err := os.Remove(dir); err != nil {
+			t.Fatal(err)
+		}
+	}
+	l.awaitOutput("storage", `Largest projects: .*\nNothing that has finished would be lost`)
 }

@@ -210,6 +210,8 @@ func judgeStorage(machines []api.MachineStorage) (found []Finding) {
 				detail = message.New("storage.title_short", "node", m.Node)
 			}
 			add(failed(checkStorage, detail, cmp.Or(m.Codes.Of("advice", m.Advice), message.New("storage.fix_short", "node", m.Node))))
+		} else if m.Advice != "" {
+			add(warning(checkStorage, m.Codes.Of("advice", m.Advice), message.Message{}))
 		}
 		x := m.AtRisk
 		if len(x.Experiments)+x.Code > 0 || slices.ContainsFunc(x.Trees, func(t api.TreeAtRisk) bool { return !t.Original }) {

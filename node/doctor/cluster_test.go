@@ -112,4 +112,5 @@ func TestJudgeStorage(t *testing.T) {
 	expectFindings(t, judgeStorage([]api.MachineStorage{{Node: "a", Disk: fine, AtRisk: original}, {Node: "offline"}}), "ok: every disk")
 	expectFindings(t, judgeStorage([]api.MachineStorage{{Node: "a", Disk: short, AtRisk: api.AtRisk{Summary: "2 runs", Experiments: []uint64{1, 2}}}}),
 		"failed: accepts no runs below 2", "warning: only on this machine: 2 runs")
+	expectFindings(t, judgeStorage([]api.MachineStorage{{Node: "a", Disk: fine, Advice: "Copies to a fail"}}), "warning: Copies to a fail")
 }

@@ -28,7 +28,8 @@ type MachineStorage struct {
 	Outside  []uint64 `json:"outside,omitempty"`
 	// Downloads lists the directories that runs share, by path. A size of 0 is not measured yet.
 	Downloads []DiskOwner `json:"downloads,omitempty"`
-	// Advice names the cause and the remedy if the state of Disk is not ok.
+	// Advice names the cause and the remedy if the state of Disk is not ok, and otherwise if copies
+	// to the machine fail repeatedly.
 	Advice string `json:"advice,omitempty"`
 	Codes  Codes  `json:"codes,omitzero"`
 }

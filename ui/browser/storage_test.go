@@ -11,7 +11,7 @@ import (
 )
 
 // storageOf is a fake in which the first machine is nearly full and has the only copy of run 1.
-// Its handover is stuck at first, and succeeds when it is repeated.
+// Copies to the others fail. A handover is stuck at first, and succeeds when it is repeated.
 type storageOf struct{ requests atomic.Int32 }
 
 func onlyCopy() api.AtRisk {
@@ -36,6 +36,8 @@ func (*storageOf) Report(_ context.Context, v fsm.View, _ string) api.Storage {
 			m.Disk.Other = 475 << 30
 			m.Disk.Free = 5 << 30
 			m.Advice = m.Codes.Say("advice", message.New("storage.cause_runs", "floor", "10 GiB"))
+		} else {
+			m.Advice = m.Codes.Say("advice", message.New("storage.copies_fail", "node", n.Name, "sender", "gpu-1", "cause", "input/output error"))
 		}
 		s.Machines = append(s.Machines, m)
 	}
@@ -57,6 +59,7 @@ func TestStoragePage(t *testing.T) {
 	x.click("a[href='/storage']")
 	x.read("Run files 120 GiB Copies 80 GiB Datasets 300 GiB", "[data-node]")
 	x.read("below the floor of 10 GiB")
+	x.read("fail repeatedly, most recently from gpu-1: input/output error")
 	x.read("#1 <b>vit</b>", ".at-risk")
 	x.read("Nothing that has finished would be lost")
 	x.read("Largest projects vit-small 90 GiB")

@@ -35,11 +35,36 @@ func (s *Service) Report(ctx context.Context, v fsm.View, node string) api.Stora
 		within = thoroughly
 	}
 	var report api.Storage
-	var owners sync.WaitGroup
-	owners.Go(func() { report.Users, report.Projects = largestOwners(v, node) })
+	var senders map[string]answer
+	var work sync.WaitGroup
+	work.Go(func() { report.Users, report.Projects = largestOwners(v, node) })
+	work.Go(func() {
+		online := s.Trees.Online()
+		senders = s.askAll(ctx, slices.Collect(maps.Keys(online)), question{Safe: online, Outcomes: true})
+	})
 	report.Machines = s.machines(ctx, v, nodes, within)
-	owners.Wait()
+	work.Wait()
+	for i := range report.Machines {
+		adviseOnCopies(v, &report.Machines[i], senders)
+	}
 	return report
+}
+
+// adviseOnCopies says why copies to a machine fail, unless it is offline or short of space anyway.
+// A later success of any sender shows that it has recovered.
+func adviseOnCopies(v fsm.View, m *api.MachineStorage, senders map[string]answer) {
+	var newest archive.Outcome
+	var sender *fsm.Node
+	for id, a := range senders {
+		if o := a.Outcomes[m.NodeID]; o.At.After(newest.At) {
+			newest = o
+			sender = v.Node(id)
+		}
+	}
+	seemsFine := m.Disk != nil && m.Advice == ""
+	if seemsFine && sender != nil && newest.Cause != "" {
+		m.Advice = m.Codes.Say("advice", message.New("storage.copies_fail", "node", m.Node, "sender", sender.Name, "cause", newest.Cause))
+	}
 }
 
 // Gauges implements server.Storage.

@@ -40,6 +40,8 @@ type question struct {
 	Safe map[string]bool `json:"safe"`
 	// Within is how long it may survey experiments before it responds.
 	Within time.Duration `json:"within"`
+	// Outcomes asks only for answer.Outcomes. Older releases respond as usual, without them.
+	Outcomes bool `json:"outcomes,omitempty"`
 }
 
 type answer struct {
@@ -48,10 +50,15 @@ type answer struct {
 	Downloads []api.DiskOwner `json:"downloads,omitempty"`
 	// Listed holds the attempts of the machine About of which it has a snapshot or the directory.
 	Listed []fsm.Token `json:"listed,omitempty"`
+	// Outcomes tells how its copies to other machines have ended.
+	Outcomes map[string]archive.Outcome `json:"outcomes,omitempty"`
 }
 
 // survey responds to a question.
 func (s *Service) survey(ctx context.Context, q question) (a answer, err error) {
+	if q.Outcomes {
+		return answer{Outcomes: s.copies.Outcomes()}, nil
+	}
 	if a.Only, err = s.onlyOn(ctx, cmp.Or(q.About, s.self), q.Safe, q.Within); err != nil {
 		return a, err
 	}

@@ -53,6 +53,7 @@ function Machine({ machine: m, admin }: { machine: MachineStorage; admin: boolea
           <div class="disk" aria-hidden="true">{kinds.map((k) => <i key={k} data-kind={k} style={{ flex: `${disk[k]} 0 0` }} />)}</div>
           <dl class="figures">{kinds.map((k) => <div key={k}><dt><i data-kind={k} />{st(k)}</dt><dd>{bytes(disk[k])}</dd></div>)}</dl>
           {disk.state !== "ok" && <p class="bad">{st("short", { advice: said(m, "advice") })}</p>}
+          {disk.state === "ok" && m.advice && <p class="bad">{said(m, "advice")}</p>}
         </>
       )}
       <Risk of={m.at_risk} />

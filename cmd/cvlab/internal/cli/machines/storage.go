@@ -65,6 +65,8 @@ func printStorage(ios *term.IO, s api.Storage, detailed bool) error {
 		if d := m.Disk; d != nil && d.State != "ok" {
 			advice := cmp.Or(m.Advice, "its disk is below the floor of "+bytesize.Fixed(d.Floor)) // an older server has none
 			term.PrintText(ios.Stdout, "", m.Node+" accepts no runs: "+advice)
+		} else if m.Advice != "" {
+			term.PrintText(ios.Stdout, "", m.Advice)
 		}
 		x := m.AtRisk
 		if x.Summary != "" {
