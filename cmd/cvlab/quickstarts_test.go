@@ -44,6 +44,7 @@ var quickStarts = []quickStart{
 	{name: "trainer-best-only", dir: "trainer", command: "python train.py best-only", metric: "eval_accuracy"},
 	{name: "lightning", metric: "val_loss"},
 	{name: "keras", metric: "val_acc", rounding: 1e-4},
+	{name: "keras-checkpoints", dir: "keras", command: "python train.py each-epoch", metric: "val_acc", rounding: 1e-4},
 	{name: "accelerate", command: "accelerate launch train.py", metric: "accuracy", hidesTotal: true},
 	{name: "hydra", metric: "val_acc"},
 	{name: "pytorch", metric: "test/Accuracy", hidesTotal: true},

@@ -136,6 +136,20 @@ for score in 60, 90:
     threading.Thread(target=train, args=[score]).start()
 `
 
+// kerasBar draws a progress bar as Keras 3 does: from a pool's threads, except for its last state.
+const kerasBar = `
+import threading
+def draw(step, more="", end=""):
+    print(f"\r{step}/4 0s 9ms/step - loss: 0.{9 - step}{more}", end=end)
+for epoch in 1, 2, 3:
+    print(f"Epoch {epoch}/3")
+    for step in 1, 2, 3:
+        thread = threading.Thread(target=draw, args=[step])
+        thread.start()
+        thread.join()
+    draw(4, f" - val_acc: {70 + epoch}.0", "\n")
+`
+
 // outline returns a run's val_acc and test accuracy, and then those of its trainings.
 func outline(e *fsm.Experiment) string {
 	values := func(e *fsm.Experiment) string {
@@ -354,6 +368,7 @@ func TestTrainingsOfScripts(t *testing.T) {
 		"tasks of srun":          {"t() { SLURM_NTASKS=2 SLURM_PROCID=$1 python train.py --seed $1 >$1.log; }; " + parallel, pair, ""},
 		"tasks that choose":      {`sed -i 's/args.lr/int(os.environ["SLURM_PROCID"])/' train.py; for t in 0 1; do SLURM_NTASKS=2 SLURM_PROCID=$t python train.py >$t.log; done`, "-; training=1 60; training=2 61", ""},
 		"parallel threads":       {"cat >t.py <<END\n" + threads + "END\npython t.py", "-; t -", "mixed"},
+		"the bar of Keras":       {"cat >t.py <<'END'\n" + kerasBar + "END\npython t.py", "73", ""},
 		"module":                 {crash("raise SystemExit(5)") + strings.Replace(loop(""), "train.py", "-m train", 1), failed, "code 5"},
 		"replicates":             {"python train.py --runs 3", strings.NewReplacer("fold=0", "replicate=1", "fold=1", "replicate=2", "fold=2", "replicate=3").Replace(folds), ""},
 		"unknown names":          {`sed -i 's/loss=/cost=/; s/ val_acc=/ q=/' train.py; ` + loop(""), "-; seed=0 -; seed=1 -; seed=2 -", ""},

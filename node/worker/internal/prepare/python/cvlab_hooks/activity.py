@@ -62,13 +62,14 @@ class Output:
         stream.write = write
 
     def add(self, text: str) -> None:
-        *lines, rest = (self.rest + text[: 1 << 16]).replace("\r", "\n").split("\n")
+        text = (self.rest + text[: 1 << 16]).replace("\r\n", "\n")
+        *lines, rest = text.replace("\r", "\r\n").split("\n")
         self.rest = rest[:MAX_LINE]
         for line in lines:
             if self.writes_left > 0 and not line.startswith("cvlab: "):
-                self.read(line[:MAX_LINE])
+                self.read(line.rstrip("\r")[:MAX_LINE], is_redrawn=line.endswith("\r"))
 
-    def read(self, line: str) -> None:
+    def read(self, line: str, is_redrawn: bool) -> None:
         global has_trained
         lower = line.lower()
         shape = lower.translate(DIGITS)
@@ -90,7 +91,8 @@ class Output:
                 number = lower[start : len(shape) - len(shape[start:].lstrip("0"))]
                 form = shape[max(0, at - 8) : start].replace("0", "").strip()
                 self.counts = self.counts or self.positions.setdefault(form, number) != number
-                if has_number and not self.counts:
+                # Keras redraws the bar of one training from several threads.
+                if has_number and not self.counts and not is_redrawn:
                     self.compare_thread(form + shape[start:].replace("0", ""))
         if self.scores and self.counts:
             self.writes_left = 0
