@@ -168,13 +168,13 @@ func (r *quickStartRun) checkLive(finished int) {
 		return len(r.curve(r.lab.machines[0])) == finished && len(r.curve(r.lab.machines[1])) == finished
 	})
 	d := r.await(fmt.Sprintf("the progress of %d epochs", finished), func(d api.Detail) bool {
-		if d.Progress == nil {
+		// A line that names an epoch does not show whether the epoch begins or ends.
+		if d.Progress == nil || d.Progress.Epoch < finished || d.Progress.Epoch > finished+1 {
 			return false
 		}
 		if r.hidesTotal {
-			return d.Progress.Fraction == 0 && (d.Progress.Epoch == finished || d.Progress.Epoch == finished+1)
+			return d.Progress.Fraction == 0
 		}
-		// A line that names an epoch does not show whether the epoch begins or ends.
 		behind := float64(finished) - d.Progress.Fraction*quickStartEpochs
 		return behind > -0.1 && behind < 1.1
 	})

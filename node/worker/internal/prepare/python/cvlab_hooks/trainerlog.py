@@ -18,6 +18,7 @@ REPORTS = 1000
 
 def install(module: ModuleType) -> None:
     follow(module.CallbackHandler, "on_train_begin", report_progress)
+    follow(module.CallbackHandler, "on_epoch_begin", report_epoch)
     follow(module.CallbackHandler, "on_step_end", report_step)
     follow(module.CallbackHandler, "on_train_end", finish)
 
@@ -42,6 +43,12 @@ def report_progress(args: Any, state: Any) -> None:
     facts.report("progress", done=int(state.global_step), total=int(state.max_steps))
 
 
+def report_epoch(args: Any, state: Any) -> None:
+    # With max_steps, the number of epochs is only a bound. Of a single one, the steps say more.
+    if args.max_steps <= 0 and state.num_train_epochs > 1:
+        facts.report("epoch", done=int(state.epoch or 0) + 1, total=int(state.num_train_epochs))
+
+
 def report_step(args: Any, state: Any) -> None:
     steps_left = state.max_steps - state.global_step
     if steps_left % (state.max_steps // REPORTS + 1) == 0:
@@ -49,7 +56,8 @@ def report_step(args: Any, state: Any) -> None:
 
 
 def finish(args: Any, state: Any) -> None:
-    facts.report("progress")  # another training may follow
+    for kind in "progress", "epoch":
+        facts.report(kind)  # clears it, because another training may follow
     run_dir = os.path.realpath(process.run_dir)
     output = os.path.relpath(os.path.realpath(args.output_dir), run_dir)
     is_outside = output.split(os.sep)[0] == os.pardir
