@@ -197,8 +197,8 @@ func (f *Facts) Epoch() (epoch, epochs int) { return max(0, f.epoch.Done), max(0
 
 // Fraction returns the part of its steps that a framework has taken, if one is training.
 func (f *Facts) Fraction() (fraction float64, known bool) {
-	done, total := f.progress.Done, f.progress.Total
-	return float64(done) / float64(max(1, total)), total > 0 && 0 <= done && done <= total
+	p := &f.progress
+	return float64(p.Done) / float64(max(1, p.Total)), p.Total > 0 && 0 <= p.Done && p.Done <= p.Total
 }
 
 // IsBest reports whether a file of the run directory is, by its name or for a framework, a best
