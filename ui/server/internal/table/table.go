@@ -398,8 +398,9 @@ func (b *builder) describe(settings *analysis.Table, groups [][]int) {
 			b.notes = append(b.notes, message.New("table.best_at_start", "experiments", analysis.ListRuns(runs...)))
 		}
 	}
-	ranksByTest := metricname.SplitOf(metricname.Match(b.out.Ranking.Metric, b.out.Metrics), b.out.Metrics) == metricname.SplitTest
-	if b.out.At == api.AtBest && ranksByTest && slices.ContainsFunc(slices.Concat(groups...), b.endsBelowBest) {
+	ranksByTest := b.out.At == api.AtBest &&
+		metricname.SplitOf(metricname.Match(b.out.Ranking.Metric, b.out.Metrics), b.out.Metrics) == metricname.SplitTest
+	if ranksByTest && slices.ContainsFunc(slices.Concat(groups...), b.endsBelowBest) {
 		b.notes = append(b.notes, message.New("table.test_goal", "metric", b.out.Ranking.Metric))
 	}
 	b.out.Caption = b.out.Codes.SayAll("caption", []message.Message{mean, at})
