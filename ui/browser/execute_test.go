@@ -147,6 +147,7 @@ func TestExecuteForm(t *testing.T) {
 	x.submitUntouched("pages/execute/form.tsx", ".options", "experiments", "batches")
 	x.click(".recent a", "#1")
 	x.read("Rerun of #1", ".origin")
+	x.click(".origin > .row button") // the submission of a rerun would empty the editor
 
 	const config = "# mine\ndevice: [0, 1]\nlr: 0.1  # tuned\ncvlab:\n    command: train\n    time_limit: 90m  # enough\n    priority: low\n    environment: vision\n# end\n"
 	retype(config)
