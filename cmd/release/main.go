@@ -99,9 +99,10 @@ func (b builder) clients(ctx context.Context) error {
 	return nil
 }
 
-// goBuild builds the cvlab binary. It trims local paths, so that the build is reproducible.
+// goBuild builds the cvlab binary. It trims local paths, so that the build is reproducible, and
+// records the commit even if GOFLAGS says otherwise.
 func (b builder) goBuild(ctx context.Context, env []string, to, ldflags string) error {
-	if err := b.command(ctx, "", env, "go", "build", "-trimpath", "-ldflags", ldflags, "-o", to, programPath); err != nil {
+	if err := b.command(ctx, "", env, "go", "build", "-trimpath", "-buildvcs=true", "-ldflags", ldflags, "-o", to, programPath); err != nil {
 		return err
 	}
 	fmt.Fprintln(b.log, to)

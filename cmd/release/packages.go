@@ -51,8 +51,12 @@ func (b builder) packages(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("read the version of %s: %w", program, err)
 		}
+		version, err := packageVersion(info.Main.Version)
+		if err != nil {
+			return fmt.Errorf("%s: %w", program, err)
+		}
 		for _, family := range []string{"deb", "rpm"} {
-			env := []string{"ARCH=" + arch, "PROGRAM=" + program, "VERSION=" + packageVersion(info.Main.Version)}
+			env := []string{"ARCH=" + arch, "PROGRAM=" + program, "VERSION=" + version}
 			if err := b.command(ctx, dir, env, "go", "run", nfpm, "package", "--config", "nfpm.yaml", "--packager", family, "--target", out); err != nil {
 				return err
 			}
@@ -65,13 +69,16 @@ func (b builder) packages(ctx context.Context) error {
 	return nil
 }
 
-// packageVersion returns the package version for a module version. A binary built outside a Git
-// clone has no module version.
-func packageVersion(version string) string {
-	if !strings.HasPrefix(version, "v") {
-		return "0.0.0"
+// packageVersion returns the package version for a module version. An untagged commit sorts by its
+// time, and before any tag.
+func packageVersion(module string) (string, error) {
+	if untagged, is := strings.CutPrefix(module, "v0.0.0-"); is {
+		return "0.0." + strings.NewReplacer("-", "+", "+", ".").Replace(untagged), nil
 	}
-	return strings.TrimPrefix(version, "v")
+	if tag, is := strings.CutPrefix(module, "v"); is {
+		return tag, nil
+	}
+	return "", errors.New("it names no commit; build it in a Git clone")
 }
 
 // prepare writes the files that are the same in all packages.

@@ -60,20 +60,16 @@ func (env *Env) DataDir(s config.Settings) (dir string, named bool) {
 	return filepath.Join(home, ".local", "share", "cvlab"), false
 }
 
-// Version returns the module version, with the commit if the build recorded it, and the build tags.
+// Version returns the tag, or else the commit's time and hash, followed by the build tags. "go run"
+// and -buildvcs=false record neither.
 func Version() string {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		return "unknown"
 	}
-	v := info.Main.Version
+	v := strings.TrimPrefix(info.Main.Version, "v0.0.0-")
 	if v == "" || v == "(devel)" {
-		v = "devel"
-		for _, s := range info.Settings {
-			if s.Key == "vcs.revision" && len(s.Value) >= 12 {
-				v += "-" + s.Value[:12]
-			}
-		}
+		v = "unknown"
 	}
 	for _, s := range info.Settings {
 		if s.Key == "-tags" {
