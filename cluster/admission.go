@@ -263,7 +263,7 @@ func (ad *admission) logState() *joinproto.LogState {
 
 // tooOld says why a program cannot join this cluster, nothing if it can.
 func (ad *admission) tooOld(theirs membership.StateRange) message.Message {
-	if now := ad.state.View().Version(); theirs.OrFirst()[1] < now {
+	if now := ad.state.View().Version(); theirs[1] < now {
 		return message.New("cluster.joiner_too_old", "version", ad.location.SelfNode().Version)
 	}
 	return message.Message{}

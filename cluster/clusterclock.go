@@ -80,14 +80,12 @@ func (c *clusterClock) compareClocks(ctx context.Context) {
 	c.compared.Store(true)
 }
 
-// knowsClocks reports whether most members have either sent their clocks or run a binary that does
-// not send them.
+// knowsClocks reports whether most members have sent their clocks.
 func (c *clusterClock) knowsClocks() bool {
 	members, known := 0, 0
 	for n := range c.state.View().Nodes() {
 		members++
-		m, met := c.gossip.Member(n.ID)
-		if n.ID == c.id || c.clocks.Knows(n.ID) || (met && m.About.State.OrFirst()[1] < fsm.Version4) {
+		if n.ID == c.id || c.clocks.Knows(n.ID) {
 			known++
 		}
 	}

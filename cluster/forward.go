@@ -40,8 +40,6 @@ type forwardRequest struct {
 	Hops  int             `json:"hops"`
 	Entry json.RawMessage `json:"entry,omitempty"`
 	Node  string          `json:"node,omitempty"` // that departs
-	// Follow is what older nodes say; their replicas hear of commits without it.
-	Follow bool `json:"follow,omitempty"`
 	// Limit is how long the sender will wait, in milliseconds.
 	Limit int64 `json:"limit"`
 }
@@ -61,7 +59,7 @@ const (
 type forwardAnswer struct {
 	Status string `json:"status"`
 	Error  string `json:"error,omitempty"`
-	// Why is the sentence of a TroubleError; an older leader gives only its text, as Error.
+	// Why is the sentence of a TroubleError.
 	Why    message.Message `json:"why,omitzero"`
 	Result fsm.Result      `json:"result,omitzero"`
 	Index  uint64          `json:"index,omitempty"` // of a barrier
@@ -88,13 +86,6 @@ func statusOf(err error) string {
 	return statusNotApplied
 }
 
-func (a forwardAnswer) why() message.Message {
-	if a.Why.IsZero() {
-		return message.Plain(a.Error)
-	}
-	return a.Why
-}
-
 // err gives back the error that statusOf named.
 func (a forwardAnswer) err() error {
 	known := map[string]error{
@@ -104,9 +95,9 @@ func (a forwardAnswer) err() error {
 	case statusOK:
 		return nil
 	case statusStalled:
-		return &TroubleError{Kind: ErrStalled, Sentence: a.why()}
+		return &TroubleError{Kind: ErrStalled, Sentence: a.Why}
 	case statusNoRoom:
-		return &TroubleError{Kind: ErrNoRoom, Sentence: a.why()}
+		return &TroubleError{Kind: ErrNoRoom, Sentence: a.Why}
 	}
 	if err := known[a.Status]; err != nil {
 		return fmt.Errorf("%w (leader: %s)", err, a.Error)

@@ -45,9 +45,9 @@ func newGroupCommit(commit func(context.Context, fsm.Entry) (fsm.Result, error))
 
 // asGrouped converts an entry to a member of a group, and reports whether it may be grouped. The
 // entry needs an idempotency key, because a group is retried when its outcome is unknown.
-func asGrouped(e fsm.Entry, version int) (s fsm.Grouped, mayShare bool) {
+func asGrouped(e fsm.Entry) (s fsm.Grouped, mayShare bool) {
 	c, submits := e.Command.(*fsm.Submit)
-	if !submits || version < fsm.Version10 || e.Key == "" || len(e.Key) > fsm.MaxKey || c.Spec.Count() > groupedExperiments {
+	if !submits || e.Key == "" || len(e.Key) > fsm.MaxKey || c.Spec.Count() > groupedExperiments {
 		return s, false
 	}
 	size, digest := c.Measure()

@@ -37,7 +37,7 @@ func TestSubmissionsThatWaitShareAnEntry(t *testing.T) {
 				ctx = gone
 			}
 			callers.Go(func() {
-				s, _ := asGrouped(submission(key), fsm.Newest)
+				s, _ := asGrouped(submission(key))
 				r, err := g.submit(ctx, &s)
 				if ctx == gone && !first {
 					if !errors.Is(err, ErrUnknown) {
@@ -63,31 +63,28 @@ func TestSubmissionsThatWaitShareAnEntry(t *testing.T) {
 }
 
 func TestWhatSharesNoEntry(t *testing.T) {
-	mayShare := func(e fsm.Entry, version int) bool { _, may := asGrouped(e, version); return may }
+	mayShare := func(e fsm.Entry) bool { _, may := asGrouped(e); return may }
 	large := submission("k")
 	large.Command.(*fsm.Submit).Spec.Config = strings.Repeat("x", groupedBytes)
-	if !mayShare(submission("k"), fsm.Newest) {
+	if !mayShare(submission("k")) {
 		t.Error("a small submission shares none")
 	}
-	if mayShare(submission("k"), fsm.Version9) || mayShare(submission(""), fsm.Newest) || mayShare(large, fsm.Newest) ||
-		mayShare(fsm.Entry{Key: "k", Command: &fsm.Cancel{}}, fsm.Newest) {
-		t.Error("an old cluster, a submission without a key, a large one or another command shares one")
+	if mayShare(submission("")) || mayShare(large) ||
+		mayShare(fsm.Entry{Key: "k", Command: &fsm.Cancel{}}) {
+		t.Error("a submission without a key, a large one or another command shares one")
 	}
 }
 
-func TestGroupsFitTheStateVersion(t *testing.T) {
-	for _, version := range []int{fsm.Version10, fsm.Version11} {
-		var got *fsm.Group
-		g := newGroupCommit(func(_ context.Context, e fsm.Entry) (r fsm.Result, err error) {
-			got = e.Command.(*fsm.Group)
-			_, err = fsm.Fit(got, version)
-			return r, err
-		})
-		s, _ := asGrouped(submission("k"), version)
-		group := &waitingGroup{entries: []*fsm.Grouped{&s, &s}, done: make(chan struct{})}
-		if g.send(t.Context(), group); group.err != nil || !got.Compress {
-			t.Errorf("version %d: compressed: %v, %v", version, got.Compress, group.err)
-		}
+func TestGroupsAreCompressed(t *testing.T) {
+	var got *fsm.Group
+	g := newGroupCommit(func(_ context.Context, e fsm.Entry) (fsm.Result, error) {
+		got = e.Command.(*fsm.Group)
+		return fsm.Result{}, fsm.Fit(got, fsm.Floor)
+	})
+	s, _ := asGrouped(submission("k"))
+	group := &waitingGroup{entries: []*fsm.Grouped{&s, &s}, done: make(chan struct{})}
+	if g.send(t.Context(), group); group.err != nil || !got.Compress {
+		t.Errorf("compressed: %v, %v", got.Compress, group.err)
 	}
 }
 

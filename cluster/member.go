@@ -170,6 +170,10 @@ func (m *Member) openRaft() error {
 		return advised(err, m.file.Get(), m.id)
 	}
 	m.fresh.since(m.raft.Log.Last.Get().AsOf())
+	// A new member has no state of its own, and must be able to say why it receives none.
+	if isNew := phase != membership.PhaseMember || m.raft.LastIndex() == 0; isNew || !m.floor.isBelow() {
+		m.floor.open()
+	}
 	return m.file.Update(func(f *membership.ClusterFile) {
 		f.Phase = membership.PhaseMember
 		f.Node = m.id
@@ -197,7 +201,7 @@ func (m *Member) Run(ctx context.Context) error {
 		return nil
 	})
 	for _, run := range []func(context.Context) error{
-		m.raft.Receive, m.leader.Run, m.watchReplica, m.gossip.Run,
+		m.raft.Receive, m.leader.Run, m.watchReplica, m.gossip.Run, m.floor.watch,
 		m.servePeers(protocolForward, m.serveForward),
 		m.servePeers(joinproto.Protocol, m.serveJoin),
 		m.servePeers(consensus.ProtocolLiveness, consensus.ServeLiveness),
@@ -227,13 +231,16 @@ func (m *Member) Run(ctx context.Context) error {
 	return errors.Join(err, closeErr)
 }
 
-// ownTerm runs the member's own duties while it leads: it founds the cluster if necessary, and
-// maintains the right number of voters.
+// ownTerm runs the member's own duties while it leads: it founds the cluster or raises its state to
+// the floor if necessary, and maintains the right number of voters.
 func (m *Member) ownTerm(ctx context.Context, _ uint64) error {
 	if id, _, _ := m.replica.State.View().Cluster(); id == "" {
 		if err := m.commitFound(ctx); err != nil {
 			return err
 		}
+	}
+	if err := m.floor.raise(ctx); err != nil {
+		return err
 	}
 	group, ctx := errgroup.WithContext(ctx)
 	for _, run := range []func(context.Context) error{

@@ -96,12 +96,11 @@ func (d *diagnosis) observed(m *MemberStatus, leader string, now time.Time) {
 		m.Version = g.About.Version
 	}
 	if met {
-		supports := g.About.State.OrFirst()
-		m.Oldest, m.Newest = supports[0], supports[1]
+		m.Oldest, m.Newest = g.About.State[0], g.About.State[1]
 	}
 	switch {
 	case m.ID == d.id:
-		m.Oldest, m.Newest = fsm.Oldest, fsm.Newest
+		m.Oldest, m.Newest = fsm.Floor, fsm.Newest
 		m.Alive, m.LastHeard, m.Applied = Alive, 0, d.raft.AppliedIndex()
 	case met && !g.Alive:
 		m.Alive = Dead

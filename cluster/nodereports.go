@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -36,9 +35,6 @@ func (p *proposals) offerReport(ctx context.Context, from string, r forwardReque
 	case node != from || e.By != from:
 		refused := fsm.Result{Code: fsm.Forbidden, Message: message.New("state.report_of_other_node")}
 		p.auditReport(from, e, refused)
-		if r.Hops > 1 { // a relay of an older version may have passed it on in good faith
-			return fsm.Result{}, fmt.Errorf("%w: a node must send its reports itself", ErrNoLeader)
-		}
 		return refused, nil
 	}
 	r.Hops = maxHops

@@ -134,7 +134,7 @@ func TestReportsInAnothersNameAreRefused(t *testing.T) {
 		})
 	}
 	// One who claims to pass it on for somebody else is not believed either.
-	if r, err := handMade(t, other, leader, victim, 2, &fsm.Finish{Token: theirs, Node: victim, Class: fsm.ClassCompleted}); !errors.Is(err, ErrNoLeader) {
+	if r, err := handMade(t, other, leader, victim, 2, &fsm.Finish{Token: theirs, Node: victim, Class: fsm.ClassCompleted}); err != nil || r.Code != fsm.Forbidden {
 		t.Errorf("a relayed report: %+v, %v", r, err)
 	}
 	if leader.member.State().View().Digest() != digest {

@@ -143,4 +143,5 @@ func (t Tuning) withDefaults() Tuning {
 const (
 	StepAppended  = consensus.StepAppended  // on the leader's disk, not yet sent
 	StepCommitted = consensus.StepCommitted // committed and applied, not yet acknowledged
+	StepBackedUp  = "backed-up"             // a state below the floor is saved, and not yet raised
 )

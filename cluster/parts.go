@@ -42,6 +42,7 @@ type parts struct {
 	addresses     *discovery.AddressWatcher
 	duplicates    *duplicates
 	sync          *replicasync.Syncer
+	floor         *floor
 	// newBalancer returns the balancer for a new term.
 	newBalancer func() *balancer
 }
@@ -129,6 +130,7 @@ func newParts(o Options, log *slog.Logger, file *membership.FileStore, gossip *m
 	if o.Found != nil {
 		registration.accounts = o.Found.Accounts
 	}
+	versions := &stateVersions{id: id, log: log, tuning: t, state: state, diagnosis: diagnosis, proposals: proposals}
 	return parts{
 		life: life, replica: replica, raft: node, location: location, leader: leader, detector: detector,
 		clusterClock: clock, outbox: out, contacts: contacts, guard: guard, epochs: epochs, duplicates: duplicates,
@@ -136,7 +138,8 @@ func newParts(o Options, log *slog.Logger, file *membership.FileStore, gossip *m
 
 		stallDetector:    &stallDetector{log: log, raft: node, stall: stall, leader: leader, diagnosis: diagnosis},
 		freshnessTracker: &freshnessTracker{fresh: fresh, replica: replica, raft: node, leader: leader, clock: clock, reads: reads},
-		stateVersions:    &stateVersions{id: id, log: log, tuning: t, state: state, diagnosis: diagnosis, proposals: proposals},
+		stateVersions:    versions,
+		floor:            newFloor(o, versions, gossip),
 		addresses: &discovery.AddressWatcher{
 			Log: log, RPC: t.RPC, Mesh: o.Mesh, Gossip: gossip, File: file, Locator: location, Contacts: contacts, Announce: registration.Announce,
 		},

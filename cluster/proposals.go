@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/internal/consensus"
+	"github.com/deveronica/cvlab/executor/lib/chans"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -90,7 +91,7 @@ func (p *proposals) Commit(ctx context.Context, e fsm.Entry) (fsm.Result, error)
 	if err := p.refusesForRoom(e); err != nil {
 		return fsm.Result{}, err
 	}
-	if s, mayShare := asGrouped(e, p.replica.State.View().Version()); mayShare {
+	if s, mayShare := asGrouped(e); mayShare {
 		return p.groups.submit(ctx, &s)
 	}
 	return p.commitEntry(ctx, e)
@@ -98,30 +99,43 @@ func (p *proposals) Commit(ctx context.Context, e fsm.Entry) (fsm.Result, error)
 
 // commitEntry brings one entry into the log.
 func (p *proposals) commitEntry(ctx context.Context, e fsm.Entry) (fsm.Result, error) {
-	e.At = p.clock.Now() // for a leader of an older version; others date it themselves
-	version := p.replica.State.View().Version()
-	if version < fsm.Version5 {
-		e.Experiment = 0 // older machines do not know the field
+	ctx, cancel := context.WithTimeout(ctx, proposeLimit)
+	defer cancel()
+	if _, raises := e.Command.(*fsm.Raise); !raises {
+		if err := p.awaitFloor(ctx); err != nil {
+			return fsm.Result{}, err
+		}
 	}
-	if version < fsm.Version6 {
-		e.Assistant = ""
-	}
-	var err error
-	if e.Command, err = fsm.Fit(e.Command, version); err != nil {
+	if err := fsm.Fit(e.Command, p.replica.State.View().Version()); err != nil {
 		return fsm.Result{}, fmt.Errorf("%w: %w", ErrNotUnderstood, err)
 	}
 	data, err := fsm.Encode(e)
 	if err != nil {
 		return fsm.Result{}, fmt.Errorf("%w: %w", ErrNotApplied, err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, proposeLimit)
-	defer cancel()
 	_, grouped := e.Command.(*fsm.Group) // all of its submissions have keys
 	result, err := p.retry(ctx, forwardRequest{Op: opPropose, Entry: data}, e.Key != "" || grouped)
 	if err == nil && p.leader.IsLeader() {
 		p.auditReport(p.id, e, result) // nobody else sees what the leader reports to itself
 	}
 	return result, err
+}
+
+// awaitFloor waits until the replica has reached fsm.Floor. That of a new member is merely behind,
+// and otherwise the leader's first entry brings it there; see ownTerm.
+func (p *proposals) awaitFloor(ctx context.Context) error {
+	for {
+		changed := p.replica.State.Changed()
+		if p.replica.State.View().Version() >= fsm.Floor {
+			return nil
+		}
+		if err := p.reads.Barrier(ctx); err != nil { // it says why there is no leader
+			return err
+		}
+		if chans.Wait(ctx, changed) != nil {
+			return ErrNoLeader
+		}
+	}
 }
 
 // retry offers the change until it has an answer, or an error that another try cannot help.

@@ -59,7 +59,7 @@ func (r *registration) found(ctx context.Context, f Founding) error {
 func (r *registration) commitFound(ctx context.Context) error {
 	f := r.file.Get()
 	version := cmp.Or(r.foundedAs, fsm.Newest)
-	data, err := fsm.Encode(fsm.Entry{By: r.id, Command: &fsm.Found{Cluster: f.ID, Name: f.Name, Node: r.location.SelfFor(version), Version: version, Accounts: r.accounts}})
+	data, err := fsm.Encode(fsm.Entry{By: r.id, Command: &fsm.Found{Cluster: f.ID, Name: f.Name, Node: r.location.Self(), Version: version, Accounts: r.accounts}})
 	if err != nil {
 		return fmt.Errorf("create cluster: %w", err)
 	}
@@ -112,10 +112,7 @@ func (r *registration) Reannounce(ctx context.Context) error {
 }
 
 func (r *registration) describe(ctx context.Context, self fsm.Node) error {
-	update := &fsm.Update{Node: self}
-	if r.state.View().Version() >= fsm.Version17 {
-		update.Finishing = r.finishing
-	}
+	update := &fsm.Update{Node: self, Finishing: r.finishing}
 	result, err := r.proposals.Propose(ctx, fsm.Entry{By: r.id, Command: update})
 	if err != nil {
 		return fmt.Errorf("announce this node: %w", err)

@@ -236,7 +236,7 @@ func TestARaiseIsAMark(t *testing.T) {
 		submit(t, m, m.name)
 	}
 	corrupt(t, followers[0], "wrong")
-	if err := all[0].member.raise(t.Context(), "ana", "k", 2); err != nil {
+	if err := all[0].member.raise(t.Context(), "ana", "k", fsm.Newest); err != nil {
 		t.Fatal(err)
 	}
 	waitReplica(t, followers[0], ReplicaRepaired)

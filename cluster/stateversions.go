@@ -99,32 +99,11 @@ func (v *stateVersions) RaiseVersion(ctx context.Context, by, key string) (int, 
 	return target, nil
 }
 
-// raiseSteps returns the sequence of versions to commit to get from one state version to another.
-func raiseSteps(from, to int) []int {
-	if to >= fsm.Version17 {
-		return []int{to}
-	}
-	var steps []int
-	for next := from + 1; next <= to; next++ {
-		steps = append(steps, next)
-	}
-	return steps
-}
-
-// raise commits the entries that bring the state to a version. The last one has the given key.
+// raise commits the entry that brings the state to a version.
 func (v *stateVersions) raise(ctx context.Context, by, key string, target int) error {
-	for _, version := range raiseSteps(v.state.View().Version(), target) {
-		e := fsm.Entry{By: by, Key: key, Command: &fsm.Raise{Version: version}}
-		if version < target {
-			e.Key = rand.Text()
-		}
-		r, err := v.proposals.Propose(ctx, e)
-		if err != nil {
-			return err
-		}
-		if r.Refused() {
-			return &message.Error{Message: r.Message}
-		}
+	r, err := v.proposals.Propose(ctx, fsm.Entry{By: by, Key: key, Command: &fsm.Raise{Version: target}})
+	if err == nil && r.Refused() {
+		return &message.Error{Message: r.Message}
 	}
-	return nil
+	return err
 }

@@ -1,7 +1,11 @@
 package cluster
 
 import (
+	"bytes"
 	"context"
+	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -29,10 +33,12 @@ func TestWhoIsBehind(t *testing.T) {
 	}
 }
 
-// ofBefore founds a cluster with the first state version, as an older binary did.
-func ofBefore(o *Options) {
-	o.Found = &Founding{Name: "lab"}
-	o.foundedAs = fsm.Oldest
+// foundedAs founds a cluster with an earlier state version, as an older binary did.
+func foundedAs(version int) func(*Options) {
+	return func(o *Options) {
+		o.Found = &Founding{Name: "lab"}
+		o.foundedAs = version
+	}
 }
 
 func labOfBefore(t *testing.T, after time.Duration) []*machine {
@@ -41,7 +47,7 @@ func labOfBefore(t *testing.T, after time.Duration) []*machine {
 		steady(&m.tuning)
 		m.tuning.RaiseAfter = after
 	}
-	all[0].start(ofBefore)
+	all[0].start(foundedAs(fsm.Floor))
 	token := newToken(t, all[0], 2)
 	for _, m := range all[1:] {
 		m.start(joining(all[0].addr, token))
@@ -60,7 +66,7 @@ func raises(m *machine) (versions []string) {
 	return versions
 }
 
-func TestTheStateIsRaisedInOneStep(t *testing.T) {
+func TestTheStateIsRaised(t *testing.T) {
 	t.Parallel()
 	for name, after := range map[string]time.Duration{"automatically": 300 * time.Millisecond, "on request": time.Hour} {
 		t.Run(name, func(t *testing.T) {
@@ -81,20 +87,25 @@ func TestTheStateIsRaisedInOneStep(t *testing.T) {
 	}
 }
 
-// Binaries that support at most state version 11 reject a raise that skips versions.
-func TestARaiseForOlderProgramsSkipsNoVersion(t *testing.T) {
+// Nothing is committed before the raise, which needs no request and no delay.
+func TestAStateBelowTheFloorIsBackedUpAndRaised(t *testing.T) {
 	t.Parallel()
-	target := commonVersion([]MemberStatus{
-		{Registered: true, Newest: 17}, {Registered: true, Newest: 11}, {Registered: true}, {Newest: 1},
-	})
 	m := newMachine(t, "m0")
-	m.start(ofBefore)
+	m.start(foundedAs(fsm.Floor - 1))
 	submit(t, m, "a")
-	if err := m.member.raise(t.Context(), "ana", "k", target); err != nil {
+	if diff := cmp.Diff([]string{strconv.Itoa(fsm.Floor)}, raises(m)); diff != "" {
+		t.Errorf("raises (-want +got):\n%s", diff)
+	}
+	backup, err := os.ReadFile(filepath.Join(m.member.floor.dir, fmt.Sprintf("version-%d.backup", fsm.Floor-1)))
+	if err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff(strings.Fields("2 3 4 5 6 7 8 9 10 11"), raises(m)); diff != "" {
-		t.Errorf("raises (-want +got):\n%s", diff)
+	saved := fsm.New()
+	if err := saved.Restore(bytes.NewReader(backup)); err != nil {
+		t.Fatal(err)
+	}
+	if v := saved.View(); v.Version() != fsm.Floor-1 || v.Experiment(1) != nil {
+		t.Errorf("the backup has version %d and the experiment %+v", v.Version(), v.Experiment(1))
 	}
 }
 

@@ -69,7 +69,7 @@ func TestExtendSearchRejects(t *testing.T) {
 			t.Errorf("extend %d by %d: %q, want %q", c.sweep, c.trials, r.Message.Code(), c.code)
 		}
 	}
-	if _, err := fsm.Fit(&fsm.ExtendSearch{Sweep: 2, Trials: 1}, fsm.Version11); !errors.Is(err, fsm.ErrNotYet) {
+	if err := fsm.Fit(&fsm.ExtendSearch{Sweep: 2, Trials: 1}, fsm.Version11); !errors.Is(err, fsm.ErrNotYet) {
 		t.Errorf("Fit for an older cluster: %v", err)
 	}
 }

@@ -357,7 +357,7 @@ func slicingCommands() map[string]fsm.Command {
 func TestSlicingNeedsItsVersion(t *testing.T) {
 	l := foundedAs(t, fsm.Version11)
 	for name, c := range slicingCommands() {
-		if _, err := fsm.Fit(c, fsm.Version11); err == nil {
+		if err := fsm.Fit(c, fsm.Version11); err == nil {
 			t.Errorf("%s fits an older cluster", name)
 		}
 		l.refuses(c, "state.version_too_low")

@@ -62,7 +62,7 @@ func readersLog(t *testing.T, version int) [][]byte {
 
 func TestReaders(t *testing.T) {
 	readersLog(t, fsm.Version7)
-	if _, err := fsm.Fit(&fsm.SetReaders{Project: "p"}, fsm.Version6); !errors.Is(err, fsm.ErrNotYet) {
+	if err := fsm.Fit(&fsm.SetReaders{Project: "p"}, fsm.Version6); !errors.Is(err, fsm.ErrNotYet) {
 		t.Errorf("a cluster whose machines could not hide anything: %v", err)
 	}
 }

@@ -62,11 +62,8 @@ func TestSecrets(t *testing.T) {
 	if r := l.do(&fsm.RemoveSecret{Secret: shared}); r.Code != fsm.NotFound {
 		t.Errorf("removed twice: %+v", r)
 	}
-	if _, err := fsm.Fit(&fsm.SetSecret{}, 4); !errors.Is(err, fsm.ErrNotYet) {
+	if err := fsm.Fit(&fsm.SetSecret{}, 4); !errors.Is(err, fsm.ErrNotYet) {
 		t.Errorf("a cluster with older machines: %v", err)
-	}
-	if n := fsm.FitNode(fsm.Node{SealKey: []byte("k")}, 4); n.SealKey != nil {
-		t.Error("older machines are told of a key that they do not know")
 	}
 }
 

@@ -26,7 +26,7 @@ func TestUpgradesAreTold(t *testing.T) {
 			t.Errorf("%+v was taken", c)
 		}
 	}
-	if _, err := fsm.Fit(&fsm.Upgrade{Version: "v1", Nodes: []string{"a"}}, 1); !errors.Is(err, fsm.ErrNotYet) {
+	if err := fsm.Fit(&fsm.Upgrade{Version: "v1", Nodes: []string{"a"}}, 1); !errors.Is(err, fsm.ErrNotYet) {
 		t.Errorf("a cluster with state version 1 is told of upgrades: %v", err)
 	}
 }

@@ -73,7 +73,7 @@ func TestOlderClustersGetNoCompressedGroup(t *testing.T) {
 	onlyCompressed := &fsm.Group{Compress: true, Submissions: []fsm.Grouped{grouped("ana", "a", sweep(1))}}
 	withDigests.Compress = false
 	for _, g := range []*fsm.Group{withDigests, onlyCompressed} {
-		if _, err := fsm.Fit(g, fsm.Version9); !errors.Is(err, fsm.ErrNotYet) {
+		if err := fsm.Fit(g, fsm.Version9); !errors.Is(err, fsm.ErrNotYet) {
 			t.Errorf("%+v gives %v", g, err)
 		}
 	}

@@ -170,11 +170,8 @@ func treeCommands() map[string]fsm.Command {
 
 func TestTreesNeedTheirVersion(t *testing.T) {
 	for name, c := range treeCommands() {
-		if _, err := fsm.Fit(c, fsm.Version11); err == nil {
+		if err := fsm.Fit(c, fsm.Version11); err == nil {
 			t.Errorf("%s is accepted before its version", name)
 		}
-	}
-	if n := fsm.FitNode(fsm.Node{Platform: fsm.Platform{Arch: "amd64"}}, fsm.Version11); n.Platform != (fsm.Platform{}) {
-		t.Errorf("an older cluster is sent the platform %+v", n.Platform)
 	}
 }

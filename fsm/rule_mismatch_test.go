@@ -9,14 +9,6 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-func TestAnOlderClusterGetsNoCapabilities(t *testing.T) {
-	n := fsm.Node{ID: "a", GPUs: []fsm.GPU{{UUID: "a-0", Capability: "8.6"}}}
-	const before = fsm.Version17
-	if _, err := fsm.Fit(&fsm.Update{Node: fsm.FitNode(n, before)}, before); err != nil || n.GPUs[0].Capability != "8.6" {
-		t.Errorf("got %v, and the machine's own description is %+v", err, n)
-	}
-}
-
 func TestMismatchesAreBoundedAndGiveUpNeedsTheCurrentOne(t *testing.T) {
 	l := foundedAs(t, fsm.Newest)
 	l.submit(1)

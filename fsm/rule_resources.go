@@ -88,43 +88,7 @@ func (t *tx) afterNeighbor(e *Experiment, node string) {
 }
 
 // knows reports whether the state's version has a class.
-func (t *tx) knows(c Class) bool { return c.Valid() && c.in(t.meta.version()) == c }
-
-// in returns the class that stands for c in a state version.
-func (c Class) in(version int) Class {
-	switch {
-	case version >= Version17:
-	case c == ClassPaused, c == ClassNeighbor:
-		return ClassPreempted
-	case c == ClassDiskFull, c == ClassStalled:
-		return ClassUserError
-	}
-	return c
-}
-
-// in returns the report as a state version accepts it. An attempt must be able to end while its
-// node is newer than the cluster.
-func (c *Finish) in(version int) *Finish {
-	fitted := *c
-	if version < Version19 {
-		fitted.Missing = ""
-	}
-	if version < Version18 {
-		fitted.Mismatch = ""
-	}
-	if version < Version17 {
-		fitted.Class = c.Class.in(version)
-		fitted.Fault = false
-		fitted.Usage = nil
-		if c.Fault && !c.Class.Infrastructure() {
-			fitted.Class = ClassPreempted // so that the experiment is still requeued for free
-		}
-	}
-	if version < Version6 {
-		fitted.Load = nil
-	}
-	if version < Version3 {
-		fitted.Follows, fitted.Lacks = false, false
-	}
-	return &fitted
+func (t *tx) knows(c Class) bool {
+	isLater := c == ClassPaused || c == ClassNeighbor || c == ClassDiskFull || c == ClassStalled
+	return c.Valid() && (!isLater || t.meta.version() >= Version17)
 }

@@ -208,26 +208,15 @@ func TestResourcesNeedTheirVersion(t *testing.T) {
 		&fsm.Submit{Spec: fsm.Spec{CPUs: 1}}, &fsm.Submit{Spec: fsm.Spec{Memory: 1}}, &fsm.Submit{Spec: fsm.Spec{OnStall: fsm.StallRestart}},
 		&fsm.Submit{Spec: fsm.Spec{Like: 1}}, &fsm.ReportStall{}, &fsm.RecordAccess{},
 	} {
-		if _, err := fsm.Fit(c, before); !errors.Is(err, fsm.ErrNotYet) {
+		if err := fsm.Fit(c, before); !errors.Is(err, fsm.ErrNotYet) {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}
-	if n := fsm.FitNode(fsm.Node{Capacity: fsm.Resources{CPUs: 1}}, before); !n.Capacity.IsZero() {
-		t.Errorf("an older cluster gets the capacity %+v", n.Capacity)
-	}
-	for class, want := range map[fsm.Class]fsm.Status{fsm.ClassNeighbor: fsm.Pending, fsm.ClassDiskFull: fsm.Failed, fsm.ClassStalled: fsm.Failed} {
+	for _, class := range []fsm.Class{fsm.ClassPaused, fsm.ClassNeighbor, fsm.ClassDiskFull, fsm.ClassStalled} {
 		l := foundedAs(t, before)
 		c := &fsm.Finish{Token: l.run(l.submit(1)[0], "a", "a-0"), Node: "a", Class: class}
 		if !l.do(c).Refused() {
 			t.Errorf("version %d accepts %q, which its own release rejects", before, class)
-		}
-		c.Usage = &fsm.ResourceUsage{PeakMemory: 1}
-		fitted, err := fsm.Fit(c, before)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if l.ok(fitted); l.experiment(1).Status != want || c.Class != class || c.Usage == nil {
-			t.Errorf("%s: the experiment is %s, want %s; the original is now %+v", class, l.experiment(1).Status, want, c)
 		}
 	}
 }

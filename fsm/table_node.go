@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"cmp"
-	"slices"
 	"time"
 
 	"github.com/deveronica/cvlab/fsm/message"
@@ -98,33 +97,6 @@ func (n *Node) KitState() KitState {
 		return KitAbsent
 	}
 	return cmp.Or(kitStates.Of(n.KitProblem), KitBroken)
-}
-
-// FitNode gives a node's description of itself as a cluster of a state version takes it.
-func FitNode(n Node, version int) Node {
-	if version < Version3 {
-		n.KitProblem = message.Message{}
-	}
-	if version < Version4 {
-		n.Marks = nil
-	}
-	if version < Version5 {
-		n.SealKey = nil
-	}
-	if version < Version5 {
-		n.Certificates = ""
-	}
-	if version < Version17 {
-		n.Platform = Platform{}
-		n.Capacity = Resources{}
-	}
-	if version < Version18 {
-		n.GPUs = slices.Clone(n.GPUs)
-		for i := range n.GPUs {
-			n.GPUs[i].Capability = ""
-		}
-	}
-	return n
 }
 
 // Role is what a token's holder may do; a greater one includes the smaller.

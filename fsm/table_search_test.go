@@ -146,7 +146,7 @@ func TestTheFirstReportSettlesTheMetric(t *testing.T) {
 
 func TestASearchNeedsItsStateVersionAndCountsForLimits(t *testing.T) {
 	c := &fsm.Submit{Spec: aSearch(5)}
-	if _, err := fsm.Fit(c, fsm.Version7); !errors.Is(err, fsm.ErrNotYet) || !foundedAs(t, fsm.Version7).do(c).Refused() {
+	if err := fsm.Fit(c, fsm.Version7); !errors.Is(err, fsm.ErrNotYet) || !foundedAs(t, fsm.Version7).do(c).Refused() {
 		t.Errorf("an older cluster takes a search: %v", err)
 	}
 	l := foundedAs(t, fsm.Newest)

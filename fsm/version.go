@@ -104,6 +104,10 @@ const (
 	Newest    = Version19 + testVersions
 )
 
+// Floor is the oldest state version at which a node works. Below it, a node only replays the log,
+// elects a leader and raises the version, so no other package needs to know the earlier ones.
+const Floor = Version19
+
 // ErrNewerState indicates that the cluster has moved to a state version that this binary does not
 // support.
 var ErrNewerState = errors.New("the cluster's machines run a newer cvlab than this one: install their version here and restart; " +
@@ -220,28 +224,13 @@ func versionOfFields(v reflect.Value) int {
 	return version
 }
 
-// Fit adapts a command to a cluster's state version. It returns ErrNotYet if that version does not
-// accept the command, and converts messages to text for a version that stores no codes.
-func Fit(c Command, version int) (Command, error) {
+// Fit returns ErrNotYet if a cluster's state version does not accept a command.
+func Fit(c Command, version int) error {
 	if version >= Newest {
-		return c, nil
-	}
-	if finish, is := c.(*Finish); is {
-		c = finish.in(version)
+		return nil
 	}
 	if n := requiredVersion(c); n > version {
-		return nil, fmt.Errorf("%w (%s needs state version %d, the cluster has %d)", ErrNotYet, c.Kind(), n, version)
+		return fmt.Errorf("%w (%s needs state version %d, the cluster has %d)", ErrNotYet, c.Kind(), n, version)
 	}
-	if version >= Version2 {
-		return c, nil
-	}
-	old := reflect.ValueOf(c).Elem()
-	fitted := reflect.New(old.Type())
-	fitted.Elem().Set(old)
-	for i := range old.NumField() {
-		if m, is := fitted.Elem().Field(i).Interface().(message.Message); is {
-			fitted.Elem().Field(i).Set(reflect.ValueOf(message.Plain(m.String())))
-		}
-	}
-	return fitted.Interface().(Command), nil
+	return nil
 }

@@ -77,23 +77,3 @@ func TestUnreleasedVersionsAreRefused(t *testing.T) {
 		t.Error("refused data changed the state")
 	}
 }
-
-func TestFinishFitsOlderVersions(t *testing.T) {
-	load := &fsm.GPULoad{}
-	report := &fsm.Finish{Class: fsm.ClassUserError, Mismatch: fsm.MismatchLibrary, Fault: true, Load: load, Follows: true, Lacks: true, Missing: "/data"}
-	for version, want := range map[int]*fsm.Finish{
-		fsm.Version18: {Class: fsm.ClassUserError, Mismatch: fsm.MismatchLibrary, Fault: true, Load: load, Follows: true, Lacks: true},
-		fsm.Version17: {Class: fsm.ClassUserError, Fault: true, Load: load, Follows: true, Lacks: true},
-		fsm.Version11: {Class: fsm.ClassPreempted, Load: load, Follows: true, Lacks: true},
-		fsm.Version5:  {Class: fsm.ClassPreempted, Follows: true, Lacks: true},
-		fsm.Oldest:    {Class: fsm.ClassPreempted},
-	} {
-		fitted, err := fsm.Fit(report, version)
-		if err != nil {
-			t.Fatalf("version %d: %v", version, err)
-		}
-		if got := encode(t, fsm.Entry{Command: fitted}); !bytes.Equal(got, encode(t, fsm.Entry{Command: want})) {
-			t.Errorf("version %d: got %s, want %+v", version, got, want)
-		}
-	}
-}

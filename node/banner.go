@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster"
+	"github.com/deveronica/cvlab/executor/lib/chans"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/internal/gpu"
 	"github.com/deveronica/cvlab/node/internal/status"
@@ -66,9 +67,15 @@ func (n *Node) Banner(ctx context.Context, machines int) (Banner, error) {
 	return w, nil
 }
 
-// WaitForLeader waits until the node has a leader. If it has none because no member can reach this
-// machine, say is called with the cause and the fix.
+// WaitForLeader waits until the node has a leader. If it waits for an upgrade, or no member can
+// reach this machine, say is called with the cause and the fix.
 func (n *Node) WaitForLeader(ctx context.Context, say func(message.Message)) error {
+	if why := n.belowFloor(); !why.IsZero() {
+		say(why)
+		if err := chans.Wait(ctx, n.member.AtFloor()); err != nil {
+			return err
+		}
+	}
 	var shut *cluster.BlockedPort
 	for {
 		changed := n.member.LeaderChanged()

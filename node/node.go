@@ -370,7 +370,7 @@ func (n *Node) openHandlers(context.Context) error {
 		return fmt.Errorf("open the API: %w", err)
 	}
 	n.front = httpserver.New(httpserver.Options{
-		Listener: n.http, Cert: n.certs.Get, Handler: httpserver.AdvertiseMesh(n.mesh.Addr(), n.api.Handler()), PlainHTTP: n.o.PlainHTTP, Logger: logger.With("component", "http"),
+		Listener: n.http, Cert: n.certs.Get, Handler: httpserver.AdvertiseMesh(n.mesh.Addr(), n.refuseBelowFloor(n.api.Handler())), PlainHTTP: n.o.PlainHTTP, Logger: logger.With("component", "http"),
 	})
 	return n.announce()
 }

@@ -91,7 +91,7 @@ func (n *Node) Run(ctx context.Context) error {
 	err := runStages(ctx,
 		[]loop{{"mesh", n.runMesh}},
 		[]loop{{"cluster", n.member.Run}},
-		[]loop{
+		n.fromFloor([]loop{
 			{"GPU monitor", n.monitor.Run},
 			{"nvidia-uvm", n.monitor.KeepUVM},
 			{"executor", n.runner.Run},
@@ -99,9 +99,8 @@ func (n *Node) Run(ctx context.Context) error {
 			{"peer server", func(ctx context.Context) error { return peers.Run(ctx, n.member.PeerListener()) }},
 			{"archive", func(ctx context.Context) error { return n.archive.Run(ctx, n.mesh.Accept(archive.Protocol)) }},
 			{"datasets and environments", func(ctx context.Context) error { return n.inputs.Run(ctx, n.mesh.Accept(treesync.Protocol)) }},
-		},
-		[]loop{
-			{"HTTP server", n.front.Run},
+		}),
+		append(n.fromFloor([]loop{
 			{"leader", l.Run},
 			{"worker", w.Run},
 			{"orders", func(ctx context.Context) error { return stream.Follow(ctx, orders) }},
@@ -126,15 +125,19 @@ func (n *Node) Run(ctx context.Context) error {
 			{"disk guard", diskGuard.Run},
 			{"keep times", (&runfiles.Expirer{Member: n.member, Files: n.archive, Logger: n.o.Logger.With("component", "files")}).Run},
 			{"files of earlier runs", func(ctx context.Context) error { return n.member.Lead(ctx, n.api.ChooseFiles) }},
-			{"systemd", watchdog.Run},
 			{"notifications", n.notifier.Run},
 			{"interactive work", n.attach.Run},
 			{"sleep", wake.Run},
 			{"secrets", n.vault.Run},
 			{"join", n.awaitRejoin},
 			{"former identity", was.Run},
-			{"readiness", func(ctx context.Context) error { close(n.ready); <-ctx.Done(); return nil }},
-		})
+		}),
+			// These do not wait for the floor. It needs a majority of the machines, and "systemctl start"
+			// must return on the first.
+			loop{"HTTP server", n.front.Run},
+			loop{"systemd", watchdog.Run},
+			loop{"readiness", func(ctx context.Context) error { close(n.ready); <-ctx.Done(); return nil }},
+		))
 	n.peers.Close()
 	if errors.Is(err, raftlog.ErrDisk) {
 		if left := n.closers.closeHung(); left != nil {

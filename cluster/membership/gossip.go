@@ -21,8 +21,7 @@ const maxMeta = 300
 // Description is the metadata that every node continuously gossips about itself.
 type Description struct {
 	Mesh string `json:"m"`
-	// Gossip is the node's gossip address. Older nodes omit it, and are reached at the address that
-	// memberlist has on record.
+	// Gossip is the node's gossip address. It is empty while the node's name does not resolve.
 	Gossip  string `json:"g,omitempty"`
 	Version string `json:"v,omitempty"`
 	Epoch   uint64 `json:"e"`

@@ -13,8 +13,7 @@ func (d delegate) AckPayload() []byte {
 	return binary.BigEndian.AppendUint64(nil, uint64(d.Clocks.Wall().UnixNano()))
 }
 
-// NotifyPingComplete implements memberlist.PingDelegate. Binaries that predate clock comparison
-// send no payload.
+// NotifyPingComplete implements memberlist.PingDelegate.
 func (d delegate) NotifyPingComplete(other *memberlist.Node, rtt time.Duration, payload []byte) {
 	if len(payload) == 8 {
 		now := time.Now()
@@ -23,8 +22,7 @@ func (d delegate) NotifyPingComplete(other *memberlist.Node, rtt time.Duration, 
 }
 
 // clockReport returns the report that carries this machine's clock in a full state exchange, so
-// that the clock is known as soon as two machines meet. Older binaries ignore a state report
-// without a payload.
+// that the clock is known as soon as two machines meet.
 func (g *Gossip) clockReport(now time.Time) Heard {
 	return Heard{Report{Kind: KindState, Start: uint64(g.Clocks.Wall().UnixNano()), Node: g.Self}, now}
 }

@@ -151,7 +151,7 @@ func (e *Epochs) leaveEpoch(ctx context.Context, id string) error {
 	e.Log.Warn("the cluster was recovered on another machine; this node no longer accepts changes or starts experiments", "met", id)
 	limit := time.After(returnLimit)
 	for {
-		a, err := e.askToReturn(ctx, id)
+		a, err := e.Contacts.AskMemberFor(ctx, id, joinproto.Request{Op: joinproto.OpReturn, UserChanges: userChanges(e.State.View())})
 		switch {
 		case err == nil && a.Status == joinproto.StatusRemoved:
 			return joinproto.ErrRemoved
@@ -170,19 +170,6 @@ func (e *Epochs) leaveEpoch(ctx context.Context, id string) error {
 		case <-time.After(returnAgain):
 		}
 	}
-}
-
-// askToReturn sends OpReturn, and falls back to the request that older binaries understand. Those
-// never admit a returning node.
-func (e *Epochs) askToReturn(ctx context.Context, id string) (joinproto.Response, error) {
-	a, err := e.Contacts.AskMemberFor(ctx, id, joinproto.Request{Op: joinproto.OpReturn, UserChanges: userChanges(e.State.View())})
-	if err == nil {
-		return a, nil
-	}
-	if older, olderErr := e.Contacts.AskMember(ctx, id); olderErr == nil && older.Status == joinproto.StatusOutdated {
-		return older, nil
-	}
-	return joinproto.Response{}, err
 }
 
 // leftBehind returns an error that explains that this node cannot continue in the recovered cluster

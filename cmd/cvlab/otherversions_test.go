@@ -15,10 +15,8 @@ import (
 
 // The commits of the releases that tests build. The data of all releases is in releasedFixtures.
 const (
-	firstRelease  = "c9d313b"  // state version 1
-	secondRelease = "e41a3922" // state version 11
-	fourthRelease = "b8f37b99" // state version 18
-	lastRelease   = "23094862" // state version 19
+	firstRelease = "c9d313b"  // state version 1
+	lastRelease  = "23094862" // state version 19
 )
 
 // releasedBuild lets concurrent tests share one build.

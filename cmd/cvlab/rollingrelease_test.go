@@ -13,19 +13,13 @@ import (
 	"github.com/deveronica/cvlab/ui/api/client"
 )
 
-func TestRollingUpgradeFromTheSecondRelease(t *testing.T) { upgradeNodeByNode(t, secondRelease, 11) }
-
-func TestRollingUpgradeFromTheFourthRelease(t *testing.T) { upgradeNodeByNode(t, fourthRelease, 18) }
-
-func TestRollingUpgradeFromTheLastRelease(t *testing.T) { upgradeNodeByNode(t, lastRelease, 19) }
-
-// upgradeNodeByNode upgrades a cluster of a release while users submit through every node and jobs
-// run on every node. Whenever a node is down, the others must have the files of its latest run.
-func upgradeNodeByNode(t *testing.T, commit string, version int) {
+// A cluster of the last release is upgraded while users submit through every node and jobs run on
+// every node. Whenever a node is down, the others must have the files of its latest run.
+func TestRollingUpgradeFromTheLastRelease(t *testing.T) {
 	t.Parallel()
-	released := []string{programVariable + releasedProgram(t, commit)}
+	released := []string{programVariable + releasedProgram(t, lastRelease)}
 	l := newLabWith(t, released, 3, "--sim-gpus", "2", "--cpu-slots", "1", "--mirror-copies", "2")
-	l.waitVersion(version)
+	l.waitVersion(fsm.Floor)
 	var long []uint64
 	for _, m := range l.machines {
 		id := l.submit(m, api.AddRequest{Command: l.job("30000", 0), Device: m.Name})
@@ -60,9 +54,8 @@ func upgradeNodeByNode(t *testing.T, commit string, version int) {
 	for now, _ := l.leader(); now == last; now, _ = l.leader() {
 		restart(last, last.terminate, released)
 	}
-	l.waitVersion(version)
-	// Only upgraded nodes have the copies of this node's run. At state version 11, a killed node
-	// also leaves entries in its journal.
+	l.waitVersion(fsm.Floor)
+	// Only upgraded nodes have the copies of this node's run.
 	restart(last, last.kill, nil)
 
 	last.raiseVersion()

@@ -201,7 +201,7 @@ func TestUpgrade(t *testing.T) {
 	}
 
 	// This binary identifies itself as cvlab, but exits immediately when run as a node.
-	broken := l.programFile("broken", fmt.Appendf(nil, script, fsm.Oldest, fsm.Newest))
+	broken := l.programFile("broken", fmt.Appendf(nil, script, fsm.Floor, fsm.Newest))
 	var errs string
 	var code int
 	// A probe that began while m3 was stopped may still report it as offline.

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -64,8 +65,8 @@ func (m *machine) raiseVersion() {
 	l.waitVersion(fsm.Newest)
 }
 
-// All nodes of a first-release cluster are upgraded to the current binary simultaneously. No data
-// is lost and no job is disturbed.
+// A cluster of a release below the floor cannot be upgraded one machine at a time. Once all have
+// stopped, no data is lost and no job is disturbed.
 func TestUpgradeFromTheFirstRelease(t *testing.T) {
 	t.Parallel()
 	released := releasedProgram(t, firstRelease)
@@ -80,30 +81,43 @@ func TestUpgradeFromTheFirstRelease(t *testing.T) {
 	l.eventually(30*time.Second, "the job to run", func() bool { return len(l.witnessed(running)) == 1 })
 	l.sameReplicas()
 
-	for _, m := range l.machines {
-		m.terminate()
-	}
+	early := l.machines[2]
+	early.terminate()
 	l.env = nil // the current binary
-	for _, m := range l.machines {
-		m.start("up")
+	early.start("up")
+	<-early.Daemon().Ended
+	if log := early.LogTail(10); !strings.Contains(log, "Stop cvlab on all machines") {
+		t.Errorf("a machine that was upgraded alone does not say what to do:\n%s", log)
 	}
-	for _, m := range l.machines {
-		m.waitLed()
+	l.submit(first, api.AddRequest{Command: []string{"true"}, Name: "meanwhile", Hold: true})
+
+	first.terminate()
+	l.machines[1].terminate()
+	first.start("up")
+	l.eventually(30*time.Second, "the first machine to say what it waits for", func() bool {
+		return strings.Contains(first.LogTail(10), "Start it on the other machines")
+	})
+	if _, errs, code := first.cvlab("queue"); code == 0 || !strings.Contains(errs, "Start it on the other machines") {
+		t.Errorf("before the raise, queue exits with %d and says %q", code, errs)
 	}
-	if s, err := first.client().Cluster(t.Context()); err != nil || s.StateVersion != 1 || s.NextStateVersion != fsm.Newest {
-		t.Errorf("after the upgrade the state has version %d and goes on to %d (%v)", s.StateVersion, s.NextStateVersion, err)
-	}
+	l.machines[1].start("up")
+	early.start("up")
+	l.waitVersion(fsm.Floor)
 	for id, want := range map[uint64]string{failed: "no such data", held: "held at submission"} {
 		if got := l.get(first, id); got.Message != want {
 			t.Errorf("%s says %q, want %q", got.Name, got.Message, want)
 		}
 	}
-	// At state version 1, the current binary produces byte-for-byte the same state as the release.
-	l.submit(l.machines[1], api.AddRequest{Command: []string{"true"}, Hold: true})
 	l.sameReplicas()
 
-	first.must("cluster", "raise")
-	l.waitVersion(fsm.Newest)
+	// The way back is to restore the backup with the release.
+	backups, _ := filepath.Glob(filepath.Join(l.dir, "*", "raft", "version-1.backup"))
+	if len(backups) == 0 {
+		t.Fatal("no machine has a backup")
+	}
+	execute(t, l.dir, released, "restore", backups[0], "--data", filepath.Join(l.dir, "restored"))
+
+	first.raiseVersion()
 	l.sameReplicas()
 	later := l.submit(first, api.AddRequest{Command: []string{"true"}, Name: "later", Hold: true})
 	if got := l.get(first, later); got.Message != "Held at submission" || got.Codes["message"].Code() != "state.held_at_submission" {
@@ -137,13 +151,13 @@ func TestUpgradeFromTheFirstRelease(t *testing.T) {
 // the current binary, and can resume the run from its checkpoint.
 func TestAnOlderMachineReadsWhatANewerOneWrites(t *testing.T) {
 	t.Parallel()
-	l := newLabWith(t, []string{programVariable + releasedProgram(t, firstRelease)}, 2, "--cpu-slots", "1")
+	l := newLabWith(t, []string{programVariable + releasedProgram(t, lastRelease)}, 2, "--cpu-slots", "1")
 	older, newer := l.machines[0], l.machines[1]
 	newer.terminate()
 	l.env = nil // the current binary
 	newer.start("up")
 	newer.waitLed()
-	newer.must("drain", older.Name)
+	newer.must("machine", "drain", older.Name)
 	id := l.submit(newer, api.AddRequest{Device: "cpu", Command: []string{"sh", "-c", `if [ -n "$CVLAB_RESUME_FROM" ]; then cat "$CVLAB_RESUME_FROM"; exit; fi
 		echo "first line"; echo result > result.txt; echo weights > "$CVLAB_CKPT_DIR/.new"; mv "$CVLAB_CKPT_DIR/.new" "$CVLAB_CKPT_DIR/e1"; exec sleep 1000`}})
 	l.published(newer, id, 1)
@@ -153,8 +167,8 @@ func TestAnOlderMachineReadsWhatANewerOneWrites(t *testing.T) {
 	if got := older.must("files", word(id)); !strings.Contains(got, "result.txt") {
 		t.Errorf("the older machine lists %s", got)
 	}
-	newer.must("resume", older.Name)
-	newer.must("drain", newer.Name, "--now")
+	newer.must("machine", "resume", older.Name)
+	newer.must("machine", "drain", newer.Name, "--now")
 	l.waitStatus(older, id, fsm.Completed)
 	if got := older.must("logs", word(id)); !strings.Contains(got, "weights") {
 		t.Errorf("the attempt on the older machine did not go on from the checkpoint: %q", got)

@@ -49,7 +49,7 @@ func TestResumable(t *testing.T) {
 	}
 	made = mustMake(t, Request{Command: []string{"train"}, Resumable: new(false)})
 	made.FitVersion(fsm.Version11)
-	if _, err := fsm.Fit(&fsm.Submit{Spec: made.Spec}, fsm.Version11); err != nil {
+	if err := fsm.Fit(&fsm.Submit{Spec: made.Spec}, fsm.Version11); err != nil {
 		t.Errorf("an opt-out during an upgrade: %v", err)
 	}
 }

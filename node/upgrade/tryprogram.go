@@ -17,7 +17,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/executor/lib/backoff"
-	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
 )
@@ -47,9 +46,6 @@ func tryProgram(ctx context.Context, file string) (api.Program, error) {
 	}
 	if p.Platform != platform() {
 		return api.Program{}, message.Err("upgrade.other_platform", "platform", p.Platform, "here", platform())
-	}
-	if p.Newest == 0 { // predates state versions
-		p.Oldest, p.Newest = fsm.Oldest, fsm.Oldest
 	}
 	return p, nil
 }

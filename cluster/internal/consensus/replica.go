@@ -73,8 +73,13 @@ func (r *Replica) apply(l *raft.Log) (fsm.Result, error) {
 	before := r.State.View()
 	result, err := r.State.Apply(l.Index, l.Data)
 	r.replayWork.Add(replayWork(l.Data, result))
-	if after := r.State.View(); err == nil && isMark(before, after) {
+	after := r.State.View()
+	if err == nil && isMark(before, after) {
 		r.Marks.add(newMark(after))
+	}
+	// A snapshot follows each raise, so that later starts replay no entries of an earlier version.
+	if raised := before.Index() > 0 && after.Version() > before.Version(); raised {
+		r.replayWork.Add(mostReplay)
 	}
 	return result, err
 }

@@ -36,7 +36,6 @@ func digestOf(v fsm.View) string {
 }
 
 // isMark reports whether replicas are compared at the entry that led from one view to the next.
-// Before fsm.Version17 that is the case only when the state version changes.
 func isMark(before, after fsm.View) bool {
 	index, _ := after.LastMark()
 	return index == after.Index() || after.Version() != before.Version()

@@ -56,16 +56,13 @@ func (l *Locator) look(ctx context.Context, toward []string, now membership.Plac
 }
 
 // Self returns this node's registry entry.
-func (l *Locator) Self() fsm.Node { return l.SelfFor(l.State.View().Version()) }
-
-// SelfFor returns this node's registry entry in the form that the given state version accepts.
-func (l *Locator) SelfFor(version int) fsm.Node {
+func (l *Locator) Self() fsm.Node {
 	n := l.SelfNode()
 	n.ID = l.ID
 	n.Mesh = l.MeshAddr()
 	n.Gossip = l.Address(l.Gossip.Bound)
 	n.HTTP = l.where.Get().At(n.HTTP)
-	return fsm.FitNode(n, version)
+	return n
 }
 
 // DescribeSelf returns the description of this node that gossip distributes continuously.

@@ -74,10 +74,8 @@ func (s *Syncer) CommitMarks(ctx context.Context) error {
 	}
 }
 
-// takesMarks reports whether the cluster supports marks and has replicas to compare.
-func (s *Syncer) takesMarks() bool {
-	return s.Replica.State.View().Version() >= fsm.Version17 && len(s.Raft.Servers()) > 1
-}
+// takesMarks reports whether the cluster has replicas to compare.
+func (s *Syncer) takesMarks() bool { return len(s.Raft.Servers()) > 1 }
 
 func (s *Syncer) commitMark(ctx context.Context) error {
 	_, err := s.Propose(ctx, fsm.Entry{By: s.ID, Command: &fsm.Mark{}})
@@ -93,7 +91,7 @@ func (s *Syncer) Run(ctx context.Context) error {
 	var settled *consensus.Mark
 	for pause := firstComparePause; ; {
 		if s.needsMark {
-			s.needsMark = s.Replica.State.View().Version() >= fsm.Version17 && s.commitMark(ctx) != nil
+			s.needsMark = s.commitMark(ctx) != nil
 		}
 		m := s.Replica.Marks.Latest()
 		if m == nil || (m != settled && s.check(ctx, m)) {

@@ -149,7 +149,7 @@ func (v *Vault) Run(ctx context.Context) error {
 
 func (v *Vault) share(ctx context.Context) error {
 	view := v.State.View()
-	if self := view.Node(v.Self); self != nil && len(self.SealKey) == 0 && fsm.FitNode(fsm.Node{SealKey: []byte{0}}, view.Version()).SealKey != nil {
+	if self := view.Node(v.Self); self != nil && len(self.SealKey) == 0 {
 		// It joined before it knew the cluster supports secrets.
 		if err := v.Announce(ctx); err != nil {
 			return err

@@ -24,7 +24,7 @@ func printVersion(ios *term.IO) error {
 	if ios.JSON {
 		// Nodes parse this output when they receive a new binary.
 		return ios.PrintJSON(map[string]any{
-			"version": cli.Version(), "go": runtime.Version(), "platform": runtime.GOOS + "/" + runtime.GOARCH, "oldest": fsm.Oldest, "newest": fsm.Newest,
+			"version": cli.Version(), "go": runtime.Version(), "platform": runtime.GOOS + "/" + runtime.GOARCH, "oldest": fsm.Floor, "newest": fsm.Newest,
 		})
 	}
 	_, err := fmt.Fprintf(ios.Stdout, "cvlab %s (%s, %s/%s)\n", cli.Version(), runtime.Version(), runtime.GOOS, runtime.GOARCH)

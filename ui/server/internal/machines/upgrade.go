@@ -108,7 +108,7 @@ func (s *Handlers) ReplaceProgram(w http.ResponseWriter, r *http.Request) error 
 	}
 	// A state version that predates upgrade entries does not record them.
 	told := &fsm.Upgrade{Version: of.Prepared.Version, Nodes: []string{n.ID}}
-	if _, err := fsm.Fit(told, s.Cluster.State().View().Version()); err == nil {
+	if err := fsm.Fit(told, s.Cluster.State().View().Version()); err == nil {
 		if _, err := s.Commit(w, r, told); err != nil {
 			return err
 		}
