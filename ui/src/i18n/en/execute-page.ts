@@ -92,7 +92,7 @@ export const executePage = {
   "clone.secrets.own": "{keys}: hidden here and restored when you queue the run",
   "clone.secrets.foreign": "{keys}: the values belong to {user}. Replace each hidden_value with your own.",
   "clone.failed": "Could not load #{id}: {why}",
-  "decoded": "Decoded as {encoding}. If characters look wrong, save the file as UTF-8.",
+  "not.utf8": "{file}, line {line}: the text is not valid UTF-8. Save the file as UTF-8.",
   "recent.what": "Load its config, code and options",
   "recent.sweep": "Sweep #{id}",
   "none": "None",

@@ -94,7 +94,7 @@ export const executePage = {
   "clone.secrets.own": "{keys}: 여기서는 가려 두고, 추가할 때 원래 값을 넣습니다",
   "clone.secrets.foreign": "{keys}: {user} 님의 값입니다. hidden_value를 본인의 값으로 바꾸세요.",
   "clone.failed": "#{id} 불러오기 실패: {why}",
-  "decoded": "{encoding} 인코딩으로 읽음. 글자가 깨졌다면 파일을 UTF-8로 저장하세요",
+  "not.utf8": "{file} {line}번째 줄: UTF-8이 아닙니다. 파일을 UTF-8로 저장하세요.",
   "recent.what": "Config, 코드, 옵션 불러오기",
   "recent.sweep": "스윕 #{id}",
   "none": "없음",

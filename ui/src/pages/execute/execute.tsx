@@ -90,9 +90,9 @@ async function clone(id: number, sets: string[], whole: boolean, continues: bool
 
 async function load(file?: File): Promise<void> {
   if (!file) return;
-  const { text, guess } = await textOf(file);
-  replace({ config: text, edited: false });
-  if (guess) toast(et("decoded", { encoding: guess }));
+  const { text, invalidLine } = await textOf(file);
+  if (invalidLine) toast(et("not.utf8", { file: file.name, line: invalidLine }), { wrong: true });
+  else replace({ config: text, edited: false });
 }
 
 /** Shows a toast for the queued experiments, with a link to them and an undo action. */
