@@ -2,7 +2,7 @@ package formats
 
 import "slices"
 
-// Text converts a file to UTF-8 with \n after each line, whatever its encoding and line endings.
+// Text converts a file to valid UTF-8 with \n after each line.
 func Text(data []byte) []byte {
 	out := make([]byte, 0, len(data)+1)
 	add := func(line []byte) { out = append(append(out, Legible(line)...), '\n') }
