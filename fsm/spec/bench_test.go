@@ -5,10 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"golang.org/x/text/encoding/korean"
-
 	"github.com/deveronica/cvlab/fsm/spec"
-	"github.com/deveronica/cvlab/fsm/spec/charset"
 )
 
 func BenchmarkParseMebibyte(b *testing.B) {
@@ -45,26 +42,20 @@ func BenchmarkLines(b *testing.B) {
 		for i := range lines / 5 {
 			fmt.Fprintf(&text, "layer%d:  # 층\n  name: conv\n  size: 3\n  dropout: 0.%d\n  note: \"some text\"\n", i, i)
 		}
-		korean, err := korean.EUCKR.NewEncoder().String(text.String())
-		if err != nil {
-			b.Fatal(err)
-		}
-		for name, data := range map[string]string{"UTF-8": text.String(), "CP949": korean} {
-			b.Run(fmt.Sprintf("%s/%d", name, lines), func(b *testing.B) {
-				b.SetBytes(int64(len(data)))
-				b.ReportAllocs()
-				for b.Loop() {
-					config, encoding := charset.Decode([]byte(data))
-					made, err := parse(config, spec.Request{})
-					if err != nil || encoding != name {
-						b.Fatal(encoding, err)
-					}
-					if _, err := spec.Render(&made.Spec, 1, spec.Handed{}); err != nil {
-						b.Fatal(err)
-					}
+		data := []byte(text.String())
+		b.Run(fmt.Sprint(lines), func(b *testing.B) {
+			b.SetBytes(int64(len(data)))
+			b.ReportAllocs()
+			for b.Loop() {
+				made, err := parse(spec.Decode(data), spec.Request{})
+				if err != nil {
+					b.Fatal(err)
 				}
-			})
-		}
+				if _, err := spec.Render(&made.Spec, 1, spec.Handed{}); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
 	}
 }
 

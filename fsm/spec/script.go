@@ -38,10 +38,12 @@ func IsSettings(text string) bool {
 // readText reads a script or the input of a command.
 func readText(v *yamldoc.Value) (string, error) {
 	switch {
-	case !v.IsScalar() || strings.IndexByte(v.Text, 0) >= 0:
+	case !v.IsScalar():
 		return "", message.Err("sbatch.not_text")
 	case len(v.Text) > MaxText:
 		return "", message.Err("sbatch.text_too_long", "size", len(v.Text), "limit", MaxText)
+	case InvalidLine(v.Text) > 0:
+		return "", message.Err("config.line_not_utf8", "line", InvalidLine(v.Text))
 	}
 	return UnixText(v.Text), nil
 }

@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
+	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/fsm/spec/pathref"
 )
@@ -140,5 +141,5 @@ func sourceText(name string) string {
 	if err != nil || slices.Contains(text, 0) {
 		return ""
 	}
-	return strings.TrimPrefix(string(text), "\ufeff")
+	return spec.Decode(text)
 }

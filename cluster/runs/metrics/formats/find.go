@@ -66,6 +66,8 @@ type textReader struct {
 	reader Reader
 }
 
+// blank has the bytes that may precede the first character. A byte of a mark that is split between
+// two reads matches \xff, since both are invalid.
 const blank = " \t\r\n\x00\ufeff\xff\xfe"
 
 // Feed takes the next bytes of the file.
@@ -76,7 +78,7 @@ func (r *textReader) Feed(data []byte, sink Sink) {
 	}
 	r.start = append(r.start, data...)
 	r.some = r.some || len(bytes.TrimLeft(data, blank)) > 0
-	if r.some && len(r.start) > startBytes {
+	if r.some {
 		r.choose(sink)
 	}
 }

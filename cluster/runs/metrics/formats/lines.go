@@ -2,12 +2,10 @@ package formats
 
 import (
 	"bytes"
-	"unicode"
+	"fmt"
 	"unicode/utf8"
 
-	"golang.org/x/text/encoding/charmap"
-	"golang.org/x/text/encoding/korean"
-	utf16 "golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 )
 
@@ -67,98 +65,58 @@ func (l *lines) keep(data []byte) {
 	l.rest = append(l.rest, data...)
 }
 
-// textLines gives the lines of a text file as UTF-8, in which encoding it may have been saved: its
-// first bytes tell UTF-16, with a byte-order mark or without; a line that is no UTF-8 is of an
-// older code page.
+// textLines splits a text file into lines, and converts UTF-16 with a byte order mark to UTF-8.
+// Invalid bytes are kept, for Legible to escape.
 type textLines struct {
-	lines lines
-	start []byte // the first bytes, until there are enough to tell
-	known bool
-	wide  transform.Transformer // of UTF-16, else nil
-	rest  []byte                // of UTF-16: half a character
-	n     int                   // lines so far
+	lines   lines
+	decoder *transform.Writer // writes to the textLines itself
+	each    func(line []byte)
+	n       int // lines so far
 }
 
-// startBytes are enough to tell UTF-16 without a byte-order mark.
-const startBytes = 4
-
 func (t *textLines) feed(data []byte, each func(line []byte)) {
-	if !t.known {
-		t.start = append(t.start, data...)
-		if len(t.start) < startBytes {
-			return
-		}
-		data = t.begin()
+	if t.decoder == nil {
+		t.decoder = transform.NewWriter(t, unicode.BOMOverride(transform.Nop))
 	}
-	t.lines.feed(t.narrow(data, false), func(line []byte) { t.line(line, each) })
+	t.each = each
+	_, _ = t.decoder.Write(data) // neither the decoder nor Write fails
 }
 
 func (t *textLines) flush(each func(line []byte)) {
-	if !t.known {
-		t.lines.feed(t.narrow(t.begin(), false), func(line []byte) { t.line(line, each) })
-	}
-	t.lines.feed(t.narrow(nil, true), func(line []byte) { t.line(line, each) })
-	t.lines.flush(func(line []byte) { t.line(line, each) })
+	t.feed(nil, each)
+	_ = t.decoder.Close() // as in feed
+	t.lines.flush(t.line)
 }
 
-// begin looks at the first bytes and gives them back, without a mark.
-func (t *textLines) begin() []byte {
-	data := t.start
-	t.known = true
-	t.start = nil
-	order := func(e utf16.Endianness) { t.wide = utf16.UTF16(e, utf16.IgnoreBOM).NewDecoder() }
-	switch {
-	case bytes.HasPrefix(data, []byte("\xef\xbb\xbf")):
-		return data[3:]
-	case bytes.HasPrefix(data, []byte("\xff\xfe")):
-		order(utf16.LittleEndian)
-		return data[2:]
-	case bytes.HasPrefix(data, []byte("\xfe\xff")):
-		order(utf16.BigEndian)
-		return data[2:]
-	case len(data) >= startBytes && data[0] != 0 && data[1] == 0 && data[2] != 0 && data[3] == 0:
-		order(utf16.LittleEndian)
-	case len(data) >= startBytes && data[0] == 0 && data[1] != 0 && data[2] == 0 && data[3] != 0:
-		order(utf16.BigEndian)
-	}
-	return data
-}
-
-// narrow turns UTF-16 into UTF-8, and leaves anything else as it is.
-func (t *textLines) narrow(data []byte, end bool) []byte {
-	if t.wide == nil {
-		return data
-	}
-	in := append(t.rest, data...)
-	out := make([]byte, 3*len(in)+utf8.UTFMax) // two bytes become three at most
-	wrote, read, _ := t.wide.Transform(out, in, end)
-	t.rest = append([]byte(nil), in[read:]...)
-	return out[:wrote]
+// Write takes decoded text.
+func (t *textLines) Write(text []byte) (int, error) {
+	t.lines.feed(text, t.line)
+	return len(text), nil
 }
 
 // line gives a line on. Where only carriage returns end the lines, it is several.
-func (t *textLines) line(line []byte, each func(line []byte)) {
-	for more := true; more; {
-		var one []byte
-		one, line, more = bytes.Cut(line, []byte("\r"))
+func (t *textLines) line(line []byte) {
+	for one := range bytes.SplitSeq(line, []byte("\r")) {
 		t.n++
-		each(bytes.TrimPrefix(one, []byte("\ufeff"))) // files that were joined have a mark in their middle
+		t.each(bytes.TrimPrefix(one, []byte("\ufeff"))) // files that were joined have a mark in their middle
 	}
 }
 
-// Legible gives text as UTF-8: what is none is Korean (CP949) if that makes only Hangul of it, else
-// Western (Windows-1252).
+// Legible returns text as valid UTF-8. Each invalid byte becomes an escape such as %E9, so that
+// different names stay different.
 func Legible(text []byte) []byte {
 	if utf8.Valid(text) {
 		return text
 	}
-	if out, err := korean.EUCKR.NewDecoder().Bytes(text); err == nil && !bytes.ContainsFunc(out, func(r rune) bool {
-		return r == utf8.RuneError || (r > unicode.MaxLatin1 && !unicode.Is(unicode.Hangul, r))
-	}) {
-		return out
+	var out []byte
+	for len(text) > 0 {
+		r, size := utf8.DecodeRune(text)
+		if r == utf8.RuneError && size == 1 {
+			out = fmt.Appendf(out, "%%%02X", text[0])
+		} else {
+			out = append(out, text[:size]...)
+		}
+		text = text[size:]
 	}
-	if out, err := charmap.Windows1252.NewDecoder().Bytes(text); err == nil {
-		return out
-	}
-	return bytes.ToValidUTF8(text, []byte("\ufffd"))
+	return out
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/executor/lib/pypackages"
+	"github.com/deveronica/cvlab/fsm/spec"
 )
 
 // Editable lists what a Python environment imports from source directories.
@@ -83,7 +84,7 @@ var quotedPath = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompil
 
 func (e *Editable) read(site string) {
 	for _, file := range append(glob(site, "*.pth"), glob(site, "*.egg-link")...) {
-		for line := range strings.Lines(strings.TrimPrefix(readText(file), "\ufeff")) {
+		for line := range strings.Lines(readText(file)) {
 			line = strings.TrimSpace(line)
 			if line == "" || line[0] == '#' || strings.HasPrefix(line, "import ") {
 				continue
@@ -142,5 +143,5 @@ func Packages(prefix string, since time.Time) []string {
 // readText returns a file's content, or "" if it is unreadable, in which case Python skips it too.
 func readText(name string) string {
 	text, _ := os.ReadFile(name)
-	return string(text)
+	return spec.Decode(text)
 }

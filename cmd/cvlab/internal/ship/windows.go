@@ -15,7 +15,6 @@ import (
 
 	"github.com/deveronica/cvlab/fsm/lib/codepath"
 	"github.com/deveronica/cvlab/fsm/spec"
-	"github.com/deveronica/cvlab/fsm/spec/charset"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -118,9 +117,7 @@ func (c *scriptConverter) read(f api.CodeFile) []byte {
 // convert returns a script as Linux needs it. Interpreters other than shells accept CRLF, so only
 // their #! line changes.
 func (c *scriptConverter) convert(name string, saved []byte) []byte {
-	if text, encoding := charset.Decode(saved); encoding == charset.UTF16 {
-		return []byte(spec.UnixText(text))
-	}
+	saved = []byte(spec.Decode(saved))
 	end := bytes.IndexByte(saved, '\n') + 1
 	if c.shell[name] && bytes.IndexByte(saved, 0) < 0 { // an installer may have a binary payload
 		end = len(saved)

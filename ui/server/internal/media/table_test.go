@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"golang.org/x/text/encoding/korean"
 	"golang.org/x/text/encoding/unicode"
 
 	"github.com/deveronica/cvlab/ui/api"
@@ -68,9 +67,8 @@ func TestTablesAreReadAsPeopleSaveThem(t *testing.T) {
 	const plain = "label,prediction,score\n고양이,고양이,0.9\n고양이,개,0.6\n개,개,0.55\n새,새,0.7\n"
 	want := drawn(ReadTable("p.csv", []byte(plain), 0, 10))
 	wide, _ := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(strings.ReplaceAll(plain, ",", "\t"))
-	old, _ := korean.EUCKR.NewEncoder().String(plain)
 	for name, text := range map[string]string{
-		"BOM and CRLF": "\ufeff" + strings.ReplaceAll(plain, "\n", "\r\n"), "UTF-16": wide, "CP949": old,
+		"BOM and CRLF": "\ufeff" + strings.ReplaceAll(plain, "\n", "\r\n"), "UTF-16": wide,
 		"decimal commas": "sep=;\n" + strings.NewReplacer(",", ";", ".", ",").Replace(plain), "spaces": strings.ReplaceAll(plain, ",", " , "),
 		"a title": "Results of Friday,,\n,,\n" + plain + "\n\n", "a comment": "# seed 3\n" + plain, "a last separator": strings.ReplaceAll(plain, "\n", ",\n"),
 		"other names": strings.Replace(plain, "label,prediction,score", `"True Label","Predicted Label",Confidence`, 1),

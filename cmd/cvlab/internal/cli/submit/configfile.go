@@ -7,21 +7,20 @@ import (
 	"path"
 	"path/filepath"
 	"strings"
-	"unicode"
 
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/sbatch"
 	"github.com/deveronica/cvlab/fsm/spec"
-	"github.com/deveronica/cvlab/fsm/spec/charset"
 )
 
 // maxConfig is the API's limit, doubled for UTF-16. Reading one extra byte lets the server reject
 // an oversized config with its own message.
 const maxConfig = 2<<20 + 1
 
-// readConfig reads a config file and decodes it from whichever encoding it was saved in. "-" means
-// standard input.
+// readConfig reads a config file, or standard input for "-".
 func readConfig(ios *term.IO, file string) (string, error) {
 	if runner := map[string]string{".py": "python", ".sh": "bash"}[filepath.Ext(file)]; runner != "" {
 		return "", isProgram(runner, file)
@@ -55,7 +54,7 @@ func readText(ios *term.IO, file, kind string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("read the %s: %w", kind, err)
 	}
-	return decodeText(ios, inputName(file), data), nil
+	return decodeText(inputName(file), data)
 }
 
 func inputName(file string) string {
@@ -65,13 +64,14 @@ func inputName(file string) string {
 	return file
 }
 
-// decodeText decodes a text, with a warning if its encoding had to be guessed.
-func decodeText(ios *term.IO, name string, data []byte) string {
-	text, encoding := charset.Decode(data)
-	if encoding != charset.UTF8 && encoding != charset.UTF16 {
-		fmt.Fprintf(ios.Stderr, "warning: %s is not UTF-8 and was decoded as %s: %s\n         If this looks wrong, save the file as UTF-8\n", name, encoding, term.Plain(foreign(text)))
+// decodeText returns the text of a file, or an error with the first line that is not UTF-8.
+func decodeText(name string, data []byte) (string, error) {
+	text := spec.Decode(data)
+	isCut := len(data) == maxConfig // perhaps within a character
+	if line := spec.InvalidLine(text); line > 0 && !isCut {
+		return "", exitcode.Usagef("%s", message.New("config.file_not_utf8", "file", name, "line", line).In(cli.Language()))
 	}
-	return text
+	return text, nil
 }
 
 func isProgram(runner, file string) error {
@@ -90,19 +90,4 @@ func interpreter(line string) string {
 		}
 	}
 	return "sh"
-}
-
-// foreign returns the first non-ASCII line of text, so that the user can check that it was decoded
-// correctly.
-func foreign(text string) string {
-	for line := range strings.Lines(text) {
-		if strings.ContainsFunc(line, func(r rune) bool { return r > unicode.MaxASCII }) {
-			line = strings.TrimSpace(line)
-			if r := []rune(line); len(r) > 60 {
-				line = string(r[:60]) + "…"
-			}
-			return line
-		}
-	}
-	return ""
 }

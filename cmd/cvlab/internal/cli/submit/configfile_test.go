@@ -12,14 +12,15 @@ import (
 	"github.com/deveronica/cvlab/fsm/spec"
 )
 
-// TestConfigFilesAsEditorsSaveThem checks that a file is decoded in any encoding and that a guessed
-// encoding is reported.
 func TestConfigFilesAsEditorsSaveThem(t *testing.T) {
+	t.Setenv("LC_ALL", "C")
 	dir := t.TempDir()
 	for _, c := range []struct{ name, data, text, said string }{
 		{"a.yaml", "lr: 1\n", "lr: 1\n", ""},
 		{"powershell.yaml", "\xff\xfel\x00r\x00:\x00 \x001\x00\n\x00", "lr: 1\n", ""},
-		{"korean.yaml", "lr: 1\nproject: \xbe\xf3\xb1\xbc\xc0\xce\xbd\xc4\n", "lr: 1\nproject: 얼굴인식\n", "korean.yaml is not UTF-8 and was decoded as CP949: project: 얼굴인식"},
+		{"korean.yaml", "lr: 1\nproject: \xbe\xf3\xb1\xbc\xc0\xce\xbd\xc4\n", "", "korean.yaml, line 2: the text is not valid UTF-8; save the file as UTF-8"},
+		{"unmarked.yaml", "l\x00r\x00:\x00 \x001\x00\n\x00", "", "unmarked.yaml, line 1: the text is not valid UTF-8"},
+		{"notepad.yaml", "\ufefflr: 1\n", "lr: 1\n", ""},
 		{"empty.yaml", "\ufeff \n", "", "empty.yaml is empty"},
 		{"job.sh", "echo", "", "cvlab run -- bash "},
 		{"train.py", "print()", "", "cvlab run -- python "},

@@ -47,7 +47,9 @@ func addStdin(ctx context.Context, ios *term.IO, r *api.AddRequest) error {
 	case err != nil:
 		return fmt.Errorf("read standard input: %w", err)
 	}
-	r.Stdin = decodeText(ios, "standard input", data)
+	if r.Stdin, err = decodeText("standard input", data); err != nil {
+		return err
+	}
 	if r.Stdin != "" {
 		fmt.Fprintf(ios.Stderr, "Passing %s from standard input to the command\n", term.Count(strings.Count(strings.TrimSuffix(r.Stdin, "\n"), "\n")+1, "line"))
 	}
