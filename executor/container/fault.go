@@ -1,11 +1,11 @@
 package container
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/executor/lib/outlog"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
@@ -110,11 +110,9 @@ func registryOf(image string) string {
 	return ""
 }
 
-var colors = regexp.MustCompile(`\x1b\[[0-9;]*m`)
-
 // lastLine returns the last line of a runtime's output that is not a usage hint or a notice.
 func lastLine(output string) string {
-	for _, line := range slices.Backward(strings.Split(colors.ReplaceAllString(output, ""), "\n")) {
+	for _, line := range slices.Backward(strings.Split(string(outlog.WithoutEscapes([]byte(output))), "\n")) {
 		line = strings.TrimSpace(line)
 		if line != "" && !containsAny(line, "docker run --help", "context canceled") && !strings.HasPrefix(line, "INFO:") {
 			return line

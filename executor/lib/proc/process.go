@@ -99,12 +99,3 @@ func (d Dir) Children() (pids []int) {
 	}
 	return pids
 }
-
-// IsShell reports whether name is that of a shell's executable.
-func IsShell(name string) bool {
-	switch name {
-	case "sh", "bash", "dash", "zsh", "ksh", "mksh", "ash", "busybox", "fish":
-		return true
-	}
-	return false
-}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/shells"
 	"github.com/deveronica/cvlab/fsm/spec/internal/lazyregexp"
 )
 
@@ -70,9 +71,7 @@ var shellCommandFlag = lazyregexp.New(`^-[a-z]*c$`)
 // innerScript returns the index of the script in "sh -c SCRIPT", or 0 if there is none or if it
 // passes on the arguments that follow it.
 func innerScript(argv []string) int {
-	shell := slices.IndexFunc(argv, func(word string) bool {
-		return slices.Contains([]string{"sh", "bash", "dash", "zsh"}, path.Base(word))
-	})
+	shell := slices.IndexFunc(argv, shells.IsPOSIX)
 	for i := shell + 1; shell >= 0 && i+1 < len(argv) && strings.HasPrefix(argv[i], "-"); i++ {
 		if shellCommandFlag().MatchString(argv[i]) && !strings.Contains(argv[i+1], "$@") {
 			return i + 1

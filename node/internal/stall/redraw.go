@@ -9,6 +9,8 @@ import (
 	"sync"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/executor/lib/outlog"
 )
 
 // redraw describes a last line of output that the program overwrites, as a spinner or a progress
@@ -23,8 +25,8 @@ type redraw struct {
 const redrawWindow = 64 << 10
 
 var (
-	// decoration matches escape sequences and clocks, which change without progress.
-	decoration = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\x1b\[[0-9;?]*[A-Za-z]|\d+(?::\d\d)+`) })
+	// clock matches times, which change without progress.
+	clock = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\d+(?::\d\d)+`) })
 	// content matches words, numbers and the filled part of a bar.
 	content = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`[\pL\pN#=█]+`) })
 )
@@ -54,7 +56,7 @@ func readRedraw(name string, size int64) (r redraw) {
 	}
 	h := fnv.New64a()
 	for _, frame := range slices.Backward(bytes.FieldsFunc(line, func(c rune) bool { return c == '\r' || c == '\b' })) {
-		frame = bytes.TrimSpace(decoration().ReplaceAll(frame, nil))
+		frame = bytes.TrimSpace(clock().ReplaceAll(outlog.WithoutEscapes(frame), nil))
 		if len(frame) > 0 {
 			_, _ = h.Write(bytes.Join(content().FindAll(frame, -1), []byte(" "))) // a hash does not fail
 			break

@@ -6,10 +6,11 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/shells"
 )
 
 var (
-	shellName  = pattern(`^(?:ba|da|z|k|mk|a|c|tc|fi)?sh$|\.(?:sh|bash|zsh|ksh|sbatch|slurm|job)$`)
+	scriptFile = pattern(`\.(?:sh|bash|zsh|ksh|sbatch|slurm|job)$`)
 	pythonName = pattern(`^(?:i?python|pypy)[\d.]*$|^torchrun$|\.py$`)
 	// inlineFlag matches the shell option that is followed by commands, such as -c or -lc.
 	inlineFlag = pattern(`^-[a-z]*c$`)
@@ -46,7 +47,7 @@ func runsScript(words []string) bool {
 			continue
 		case pythonName().MatchString(name):
 			return false
-		case shellName().MatchString(name):
+		case shells.Is(name) || scriptFile().MatchString(name):
 			if i+3 == len(words) && inlineFlag().MatchString(words[i+1]) {
 				return isScriptText(words[i+2])
 			}

@@ -32,8 +32,9 @@ const PurgeKey = "\x00purge"
 const (
 	// maxRecord is the size of a record that is looked into, in bytes; images and graphs are longer and are skipped.
 	maxRecord = 4 << 20
+	// RecordHead and RecordTail are the sizes of a record's frame.
 	// A record begins with its length (8 bytes) and the length's checksum (4), and ends with the body's checksum (4).
-	recordHead, recordTail = 12, 4
+	RecordHead, RecordTail = 12, 4
 )
 
 // Feed takes the next bytes of the file. After a damaged record nothing more is read: without its length there is no next one.
@@ -47,14 +48,14 @@ func (r *eventReader) Feed(data []byte, sink Sink) {
 	}
 	r.rest = append(r.rest, data...)
 	in := r.rest
-	for len(in) >= recordHead {
-		length := binary.LittleEndian.Uint64(in)
-		if binary.LittleEndian.Uint32(in[8:]) != maskedCRC(in[:8]) {
+	for len(in) >= RecordHead {
+		length, ok := RecordLength(in)
+		if !ok {
 			r.damaged = true
 			break
 		}
 		if length > maxRecord {
-			whole := length + recordHead + recordTail
+			whole := length + RecordHead + RecordTail
 			if whole < length { // no file is so long
 				r.damaged = true
 				break
@@ -63,12 +64,12 @@ func (r *eventReader) Feed(data []byte, sink Sink) {
 			r.skip, in = whole-n, in[n:]
 			continue
 		}
-		whole := recordHead + int(length) + recordTail
+		whole := RecordHead + int(length) + RecordTail
 		if len(in) < whole {
 			break
 		}
-		body := in[recordHead : recordHead+int(length)]
-		if binary.LittleEndian.Uint32(in[whole-recordTail:]) == maskedCRC(body) {
+		body := in[RecordHead : RecordHead+int(length)]
+		if binary.LittleEndian.Uint32(in[whole-RecordTail:]) == RecordSum(body) {
 			r.event(body, sink) // one flipped body is one event lost
 		}
 		in = in[whole:]
@@ -99,8 +100,17 @@ func (r *eventReader) Flush(sink Sink) {
 // Told implements reader.
 func (r *eventReader) Told() Findings { return Findings{Dropped: r.keys.Dropped} }
 
-// maskedCRC is TFRecord's checksum (tensorflow/core/lib/hash/crc32c.h).
-func maskedCRC(data []byte) uint32 {
+// RecordLength returns the length of the body that a record's head announces. It returns false if
+// the head is incomplete or damaged.
+func RecordLength(head []byte) (uint64, bool) {
+	if len(head) < RecordHead {
+		return 0, false
+	}
+	return binary.LittleEndian.Uint64(head), binary.LittleEndian.Uint32(head[8:]) == RecordSum(head[:8])
+}
+
+// RecordSum is TFRecord's checksum (tensorflow/core/lib/hash/crc32c.h).
+func RecordSum(data []byte) uint32 {
 	crc := crc32.Checksum(data, crc32.MakeTable(crc32.Castagnoli))
 	return (crc>>15 | crc<<17) + 0xa282ead8
 }
@@ -217,31 +227,48 @@ type field struct {
 // fields calls each for every field; it says whether the whole body could be read.
 func fields(body []byte, each func(protowire.Number, field)) bool {
 	for len(body) > 0 {
-		num, kind, n := protowire.ConsumeTag(body)
-		if n < 0 {
+		h, ok := ReadFieldHead(body, int64(len(body)))
+		if !ok {
 			return false
 		}
-		body = body[n:]
-		f := field{kind: kind}
-		switch kind {
-		case protowire.VarintType:
-			f.varint, n = protowire.ConsumeVarint(body)
-		case protowire.Fixed64Type:
-			f.fixed, n = protowire.ConsumeFixed64(body)
-		case protowire.Fixed32Type:
-			var v uint32
-			v, n = protowire.ConsumeFixed32(body)
-			f.fixed = uint64(v)
-		case protowire.BytesType:
-			f.bytes, n = protowire.ConsumeBytes(body)
-		default:
-			n = protowire.ConsumeFieldValue(num, kind, body)
-		}
-		if n < 0 {
-			return false
-		}
-		body = body[n:]
-		each(num, f)
+		each(h.Number, field{kind: h.kind, varint: h.Value, fixed: h.Value, bytes: body[h.From:h.To]})
+		body = body[h.To:]
 	}
 	return true
+}
+
+// FieldHead describes a field of a protocol buffer.
+type FieldHead struct {
+	Number protowire.Number
+	Value  uint64 // of a numeric field
+	// From and To are the offsets of the content of a string or message. The field ends at To.
+	From, To int64
+	kind     protowire.Type
+}
+
+// ReadFieldHead decodes the first field of a message that has size bytes left. It returns false if
+// the field is malformed. start need not hold the field's content, so that images can stay on disk.
+func ReadFieldHead(start []byte, size int64) (h FieldHead, ok bool) {
+	var tag int
+	if h.Number, h.kind, tag = protowire.ConsumeTag(start); tag < 0 {
+		return h, false
+	}
+	var length uint64
+	n := -1
+	switch h.kind {
+	case protowire.VarintType:
+		h.Value, n = protowire.ConsumeVarint(start[tag:])
+	case protowire.Fixed64Type:
+		h.Value, n = protowire.ConsumeFixed64(start[tag:])
+	case protowire.Fixed32Type:
+		var v uint32
+		v, n = protowire.ConsumeFixed32(start[tag:])
+		h.Value = uint64(v)
+	case protowire.BytesType:
+		length, n = protowire.ConsumeVarint(start[tag:])
+	default: // groups, which neither TensorBoard nor W&B writes
+	}
+	h.From = int64(tag + n)
+	h.To = h.From + int64(length)
+	return h, n >= 0 && length <= uint64(size-h.From)
 }

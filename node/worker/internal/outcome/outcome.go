@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/executor"
+	"github.com/deveronica/cvlab/executor/lib/outlog"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -179,23 +180,19 @@ func terminalLines(tail []byte) []string {
 	var lines []string
 	for line := range bytes.SplitSeq(tail, []byte("\n")) {
 		line = bytes.TrimRight(line, "\r")
-		lines = append(lines, strings.ToValidUTF8(stripControl(string(line[bytes.LastIndexByte(line, '\r')+1:])), "\uFFFD"))
+		lines = append(lines, strings.ToValidUTF8(stripControl(line[bytes.LastIndexByte(line, '\r')+1:]), "\uFFFD"))
 	}
 	return lines
 }
 
-var escape = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`\x1b\[[0-9;:?<=>]*[ -/]*[@-~]|\x1b\][^\x07\x1b]*(?:\x07|\x1b\\)`)
-})
-
 // stripControl removes terminal colors, titles and other control characters.
-func stripControl(s string) string {
+func stripControl(line []byte) string {
 	return strings.Map(func(r rune) rune {
 		if (r < ' ' && r != '\t' && r != '\r') || r == 0x7f {
 			return -1
 		}
 		return r
-	}, escape().ReplaceAllString(s, ""))
+	}, string(outlog.WithoutEscapes(line)))
 }
 
 // OfInteractive returns the outcome for an interactive run. A shell exits with the code of its last

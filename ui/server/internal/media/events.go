@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"io/fs"
 	"math"
@@ -20,6 +19,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/cluster/runs/metrics/formats"
 )
 
 // EventImage locates an image inside a TensorBoard event file.
@@ -127,17 +127,6 @@ func (x *EventIndex) Current(f runs.File) bool {
 	return x.seen.Size == f.Size && x.seen.Modified.Equal(f.Modified)
 }
 
-// A record consists of its length, a checksum of the length, an Event message, and its checksum.
-const recordHead, recordTail = 12, 4
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
-// recordSum returns the checksum that TFRecord files use.
-func recordSum(data []byte) uint32 {
-	crc := crc32.Checksum(data, castagnoli)
-	return (crc>>15 | crc<<17) + 0xa282ead8
-}
-
 // Scan indexes the records that were appended to f since the last call, until the index has limit
 // images. It skips over the images themselves. It returns false if it stopped at the deadline.
 func (x *EventIndex) Scan(f *runs.Reader, limit int, deadline time.Time) (done bool, err error) {
@@ -146,13 +135,12 @@ func (x *EventIndex) Scan(f *runs.Reader, limit int, deadline time.Time) (done b
 	}
 	w := &wire{file: f, limit: limit}
 	for n := 1; len(x.Images) < limit; n++ {
-		head := w.peek(x.offset, recordHead)
-		if len(head) < recordHead || binary.LittleEndian.Uint32(head[8:]) != recordSum(head[:8]) {
+		length, ok := formats.RecordLength(w.peek(x.offset, formats.RecordHead))
+		if !ok {
 			break
 		}
-		from := x.offset + recordHead
-		length := binary.LittleEndian.Uint64(head)
-		if room := f.Size - from - recordTail; room < 0 || length > uint64(room) {
+		from := x.offset + formats.RecordHead
+		if room := f.Size - from - formats.RecordTail; room < 0 || length > uint64(room) {
 			break // still being written
 		}
 		images := w.event(x.Images, extent{from, from + int64(length)})
@@ -160,7 +148,7 @@ func (x *EventIndex) Scan(f *runs.Reader, limit int, deadline time.Time) (done b
 			break
 		}
 		x.Images = images
-		x.offset = from + int64(length) + recordTail
+		x.offset = from + int64(length) + formats.RecordTail
 		if n%16 == 0 && time.Now().After(deadline) {
 			return false, nil
 		}
@@ -221,32 +209,13 @@ func (w *wire) peek(at, n int64) []byte {
 // malformed one.
 func (w *wire) fields(in extent, each func(num protowire.Number, value uint64, body extent)) {
 	for ; in.from < in.to && w.budget > 0; w.budget-- {
-		b := w.peek(in.from, min(in.to-in.from, 2*binary.MaxVarintLen64))
-		num, kind, n := protowire.ConsumeTag(b)
-		if n < 0 {
+		size := in.to - in.from
+		h, ok := formats.ReadFieldHead(w.peek(in.from, min(size, 2*binary.MaxVarintLen64)), size)
+		if !ok {
 			return
 		}
-		value := uint64(0)
-		size := -1
-		switch kind {
-		case protowire.VarintType, protowire.BytesType:
-			value, size = protowire.ConsumeVarint(b[n:])
-		case protowire.Fixed64Type:
-			value, size = protowire.ConsumeFixed64(b[n:])
-		case protowire.Fixed32Type:
-			_, size = protowire.ConsumeFixed32(b[n:])
-		default:
-		}
-		in.from += int64(n + size)
-		body := extent{in.from, in.from}
-		if size < 0 || (kind == protowire.BytesType && value > uint64(in.to-in.from)) {
-			return
-		}
-		if kind == protowire.BytesType {
-			body.to += int64(value)
-		}
-		in.from = body.to
-		each(num, value, body)
+		each(h.Number, h.Value, extent{in.from + h.From, in.from + h.To})
+		in.from += h.To
 	}
 }
 

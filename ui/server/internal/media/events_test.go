@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/cluster/runs/metrics/formats"
 )
 
 const pngMagic = "\x89PNG\r\n\x1a\n"
@@ -24,7 +25,7 @@ func nested(num protowire.Number, parts ...[]byte) []byte {
 
 func framed(body []byte) []byte {
 	head := binary.LittleEndian.AppendUint64(nil, uint64(len(body)))
-	return binary.LittleEndian.AppendUint32(append(binary.LittleEndian.AppendUint32(head, recordSum(head)), body...), recordSum(body))
+	return binary.LittleEndian.AppendUint32(append(binary.LittleEndian.AppendUint32(head, formats.RecordSum(head)), body...), formats.RecordSum(body))
 }
 
 // record returns an event with one value.
@@ -142,7 +143,7 @@ func TestAResumedRunContinuesItsEventImages(t *testing.T) {
 
 func FuzzEventImages(f *testing.F) {
 	seed := record(3, "a/b", tensor("1", "1", pngMagic))
-	f.Add(seed[recordHead : len(seed)-recordTail])
+	f.Add(seed[formats.RecordHead : len(seed)-formats.RecordTail])
 	f.Fuzz(func(t *testing.T, body []byte) {
 		var x EventIndex
 		file, _ := eventFile("events.out.tfevents.1", framed(body))

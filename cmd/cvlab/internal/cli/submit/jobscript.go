@@ -12,6 +12,7 @@ import (
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/fsm/lib/shells"
 	"github.com/deveronica/cvlab/fsm/sbatch"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/ui/api"
@@ -23,7 +24,7 @@ const stdinScript = "stdin"
 // addJobScript completes an --sbatch request from the script's file name and arguments. After "--",
 // a command that names no script runs as it is, like sbatch --wrap.
 func addJobScript(ctx context.Context, ios *term.IO, r *api.AddRequest, args []string, isCommand bool) error {
-	if len(args) > 1 && isShell(args[0]) && isFile(args[1]) {
+	if len(args) > 1 && shells.IsPOSIX(args[0]) && isFile(args[1]) {
 		args = args[1:]
 	}
 	if len(args) == 0 {
@@ -86,10 +87,6 @@ func isScriptText(text string) bool {
 	return false
 }
 
-func isShell(program string) bool {
-	return slices.Contains([]string{"sh", "bash", "dash", "zsh", "ksh"}, filepath.Base(program))
-}
-
 // shellWords splits a script into words, without its comments.
 func shellWords(script string) []string {
 	var words []string
@@ -133,7 +130,7 @@ func shellScripts(r *api.AddRequest, h submittedCommand) []string {
 		text := spec.UnixText(head(file, maxScript))
 		first, _, _ := strings.Cut(text, "\n")
 		shebang, is := strings.CutPrefix(first, "#!")
-		runsInShell := (is && isShell(interpreter(shebang))) || (i > 0 && isShell(words[i-1]))
+		runsInShell := (is && shells.IsPOSIX(interpreter(shebang))) || (i > 0 && shells.IsPOSIX(words[i-1]))
 		hasShellSuffix := slices.Contains([]string{".sh", ".bash", ".sbatch", ".slurm"}, filepath.Ext(file))
 		if runsInShell || hasShellSuffix || strings.EqualFold(file, "Makefile") {
 			texts, words = append(texts, text), append(words, shellWords(text)...)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/pixi"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
+	"github.com/deveronica/cvlab/fsm/lib/shells"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -66,7 +67,7 @@ func withoutPixi(ctx context.Context, r api.AddRequest, h submittedCommand) (_ a
 		r.Script, err = project.TranslateScript(ctx, h.spec.Script)
 	case h.spec.Shell != "":
 		command, err = project.TranslateScript(ctx, h.spec.Shell)
-	case len(argv) > 2 && isShell(argv[0]) && argv[1] == "-c":
+	case len(argv) > 2 && shells.IsPOSIX(argv[0]) && argv[1] == "-c":
 		argv[2], err = project.TranslateScript(ctx, argv[2])
 	case len(argv) > 2 && filepath.Base(argv[0]) == "pixi" && argv[1] == "run":
 		var rest []string

@@ -14,6 +14,7 @@ import (
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/fsm/lib/shells"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -73,9 +74,9 @@ func filePosition(in io.Reader) (offset, size int64) {
 // readsProgram reports whether a command is an interpreter that reads its program from standard
 // input, and whether an argument such as "-" says so explicitly.
 func readsProgram(command []string) (reads, explicit bool) {
-	interpreter := regexp.MustCompile(`^(python[0-9.]*|sh|bash|dash|zsh|ksh|perl|ruby|node|julia|Rscript)$`)
+	interpreter := regexp.MustCompile(`^(python[0-9.]*|perl|ruby|node|julia|Rscript)$`)
 	wrappers := []string{"env", "nice", "nohup", "time", "timeout", "stdbuf", "srun", "uv", "conda", "mamba", "micromamba", "poetry", "pixi"}
-	at := slices.IndexFunc(command, func(word string) bool { return interpreter.MatchString(filepath.Base(word)) })
+	at := slices.IndexFunc(command, func(word string) bool { return shells.IsPOSIX(word) || interpreter.MatchString(filepath.Base(word)) })
 	if at < 0 {
 		is := slices.Equal(command, []string{"uv", "run", "-"})
 		return is, is
@@ -83,7 +84,7 @@ func readsProgram(command []string) (reads, explicit bool) {
 	if at > 0 && !slices.Contains(wrappers, filepath.Base(command[0])) {
 		return false, false
 	}
-	shell := isShell(command[at])
+	shell := shells.IsPOSIX(command[at])
 	args := command[at+1:]
 	for i := 0; i < len(args); i++ {
 		arg := args[i]

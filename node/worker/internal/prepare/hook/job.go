@@ -61,11 +61,6 @@ func FindProgram(name, path, dir string) string {
 	return ""
 }
 
-// IsShell reports whether a program is a POSIX shell.
-func IsShell(program string) bool {
-	return slices.Contains([]string{"sh", "bash", "dash", "zsh", "ksh"}, filepath.Base(program))
-}
-
 // IsShellName reports whether a shell can assign to a variable.
 func IsShellName(name string) bool {
 	const digits, letters = "0123456789", "_ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
