@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"github.com/deveronica/cvlab/executor/lib/proc"
+	"github.com/deveronica/cvlab/fsm/lib/shells"
 )
 
 // configs are the extensions of the files that scripts edit between trainings.
@@ -32,7 +33,7 @@ func (o *Observer) digest(program, parent proc.Dir, args []string) uint16 {
 			args = append(slices.Clip(args), text)
 		}
 	}
-	if shell := parent.Args(); len(shell) > 0 && proc.IsShell(path.Base(shell[0])) {
+	if shell := parent.Args(); len(shell) > 0 && shells.Is(shell[0]) {
 		inherited := parent.Environ()
 		set := slices.DeleteFunc(program.Environ(), func(entry string) bool { return slices.Contains(inherited, entry) })
 		slices.Sort(set)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/executor/lib/proc"
+	"github.com/deveronica/cvlab/fsm/lib/shells"
 )
 
 // process is a process of the job, as it was after its latest exec.
@@ -62,7 +63,7 @@ func (o *Observer) identify(p *process, stat proc.Stat) {
 	o.schedule.changed = time.Now()
 	isPiped := strings.HasPrefix(p.input, "pipe:")
 	isUtility := slices.Contains(utilities, p.Name) || (isPiped && strings.HasSuffix(p.Name, "awk"))
-	if isUtility || proc.IsShell(path.Base(args[0])) {
+	if isUtility || shells.Is(args[0]) {
 		return
 	}
 	o.job.RecordsMain = o.job.RecordsMain || !isMain

@@ -6,6 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/executor/lib/proc"
+	"github.com/deveronica/cvlab/fsm/lib/shells"
 )
 
 // process holds the facts about one of the job's processes that determine whether it gets a signal.
@@ -153,7 +154,7 @@ func killedBy(all []*process, sig unix.Signal) (some []*process) {
 // catches all fatal signals as soon as a script sets an EXIT trap.
 func (p *process) diesInOrder() bool { return p.isShell() && p.caught.Has(unix.SIGXCPU) }
 
-func (p *process) isShell() bool { return proc.IsShell(p.Name) }
+func (p *process) isShell() bool { return shells.Is(p.Name) }
 
 // startsElsewhere reports whether a launcher forwards signals to programs that are not its
 // descendants, because they run in a container or on other machines.

@@ -105,7 +105,7 @@ func TestDamagedEvents(t *testing.T) {
 	file = eventtest.File(one, one, one)
 	size := len(file) / 3
 	body := bytes.Clone(file)
-	body[size+recordHead+3] ^= 1
+	body[size+RecordHead+3] ^= 1
 	if got := readAll(NewReader("events.out.tfevents.1"), body, 5); len(got) != 2 {
 		t.Errorf("around a damaged body: %v", got)
 	}

@@ -15,5 +15,5 @@ const maxLineText = 500
 func LastLine(output []byte) string {
 	output = bytes.TrimSpace(output)
 	line := output[bytes.LastIndexAny(output, "\r\n")+1:]
-	return message.Clip(string(formats.Legible(bytes.TrimSpace(escapes().ReplaceAll(line, nil)))), maxLineText)
+	return message.Clip(string(formats.Legible(bytes.TrimSpace(unstyled(line)))), maxLineText)
 }

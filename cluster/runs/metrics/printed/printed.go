@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/cluster/runs/metrics/formats"
+	"github.com/deveronica/cvlab/executor/lib/outlog"
 )
 
 // MaxSeries is the maximum number of series taken from the output, apart from evaluations.
@@ -133,10 +134,17 @@ func (r *printedReader) Told() formats.Findings {
 	return t
 }
 
-func (r *printedReader) line(text []byte, sink formats.Sink) {
-	if bytes.ContainsAny(text, "\x1b\b") {
-		text = escapes().ReplaceAll(text, nil)
+// unstyled removes escape sequences and backspaces. It copies only text that has some.
+func unstyled(text []byte) []byte {
+	text = outlog.WithoutEscapes(text)
+	if bytes.IndexByte(text, '\b') < 0 {
+		return text
 	}
+	return bytes.ReplaceAll(text, []byte("\b"), nil)
+}
+
+func (r *printedReader) line(text []byte, sink formats.Sink) {
+	text = unstyled(text)
 	isNote := bytes.HasPrefix(text, []byte("cvlab: ")) // it may name a file such as val_acc=0.9.ckpt
 	if len(bytes.TrimSpace(text)) == 0 || r.inFrame(text) || isNote {
 		return

@@ -70,7 +70,7 @@ func ParseRule(text string) (*Rule, error) {
 	if len(text) > fsm.MaxRuleLength || !utf8.ValidString(text) {
 		return nil, message.Err("rules.too_long", "length", fsm.MaxRuleLength)
 	}
-	text = strings.NewReplacer(`\n`, "\n", `\t`, " ").Replace(escapes().ReplaceAllString(text, ""))
+	text = strings.NewReplacer(`\n`, "\n", `\t`, " ").Replace(string(unstyled([]byte(text))))
 	r := &Rule{}
 	var names []string
 	for line := range strings.Lines(text) {

@@ -61,9 +61,7 @@ func (s *RuleScanner) endVersion() {
 	text := s.rest
 	s.rest = s.rest[:0]
 	s.skips = false
-	if bytes.IndexByte(text, '\x1b') >= 0 || bytes.IndexByte(text, '\b') >= 0 {
-		text = escapes().ReplaceAll(text, nil)
-	}
+	text = unstyled(text)
 	if len(bytes.TrimSpace(text)) == 0 {
 		return
 	}

@@ -92,7 +92,6 @@ var (
 		return regexp.MustCompile(`(?i)\b(?:load|resum|restor).*epoch\S*\.(?:pth?|ckpt|tar|safetensors)\b`)
 	})
 
-	escapes = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile("\x1b\\[[0-9;?]*[A-Za-z]|\x08") })
 	// Download and data preparation bars, recognized by their units, their labels, or rates too
 	// high for training.
 	preparing = sync.OnceValue(func() *regexp.Regexp {
@@ -110,7 +109,7 @@ func readSign(line []byte) (s sign, ok bool) {
 		return s, false
 	}
 	if bytes.IndexByte(line, 0x1b) >= 0 || bytes.IndexByte(line, 8) >= 0 {
-		line = escapes().ReplaceAll(line, nil)
+		line = unstyled(line)
 	}
 	if m := plannedEpochs().FindSubmatch(line); m != nil {
 		return sign{epochs: number(m[1]) + number(m[2]), planned: true}, true

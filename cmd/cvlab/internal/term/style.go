@@ -6,6 +6,8 @@ import (
 	"sync"
 
 	"github.com/jedib0t/go-pretty/v6/text"
+
+	"github.com/deveronica/cvlab/executor/lib/outlog"
 )
 
 // Style is a text attribute. The colors are those of the terminal's own palette, so they suit both
@@ -82,7 +84,5 @@ func paintStates(s string) string {
 	})
 }
 
-var stylePattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\x1b\[[0-9;:]*[mK]`) })
-
-// Unstyle removes colors and line erasures from s. Other escape sequences remain.
-func Unstyle(s string) string { return stylePattern().ReplaceAllString(s, "") }
+// Unstyle removes escape sequences from s.
+func Unstyle(s string) string { return string(outlog.WithoutEscapes([]byte(s))) }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/shells"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/fsm/spec/cmdline"
@@ -151,7 +152,7 @@ func restoredFiles(o hook.Request, in *runs.Inputs) (files []resume.File) {
 func appendArguments(argv, words []string) []string {
 	argv = slices.Clone(argv)
 	at := 1 + slices.IndexFunc(argv, func(word string) bool { return word == "-c" || word == "-lc" || word == "-ec" })
-	if at < 2 || at == len(argv) || !hook.IsShell(argv[at-2]) {
+	if at < 2 || at == len(argv) || !shells.IsPOSIX(argv[at-2]) {
 		return append(argv, words...)
 	}
 	script := strings.TrimSpace(strings.ReplaceAll(argv[at], "\\\n", " "))

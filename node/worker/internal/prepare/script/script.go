@@ -14,6 +14,7 @@ import (
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/shells"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
@@ -102,7 +103,7 @@ func runScript(job executor.Job, text string, files *scriptFiles) []string {
 func runWindowsScript(job executor.Job, files *scriptFiles) []string {
 	argv := slices.Clone(job.Argv)
 	at := 0
-	if hook.IsShell(argv[0]) && len(argv) > 1 && !strings.HasPrefix(argv[1], "-") {
+	if shells.IsPOSIX(argv[0]) && len(argv) > 1 && !strings.HasPrefix(argv[1], "-") {
 		at = 1
 	} else if !strings.Contains(argv[0], "/") {
 		return argv
@@ -120,7 +121,7 @@ func runWindowsScript(job executor.Job, files *scriptFiles) []string {
 		at = len(interpreter)
 	}
 	// Other interpreters accept both line endings.
-	if slices.ContainsFunc(argv[:at], hook.IsShell) {
+	if slices.ContainsFunc(argv[:at], shells.IsPOSIX) {
 		argv[at] = files.add("script/"+filepath.Base(argv[at]), text)
 	}
 	return argv

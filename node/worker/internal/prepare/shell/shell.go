@@ -18,6 +18,7 @@ import (
 	"sync"
 
 	"github.com/deveronica/cvlab/executor/lib/places"
+	"github.com/deveronica/cvlab/fsm/lib/shells"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/accounts"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
@@ -84,7 +85,7 @@ func (h *Hook) Prestart(ctx context.Context, o hook.Request) (hook.Result, error
 			res.Declare(places.Temporary, m.Source)
 		}
 	}
-	if o.Spec.Interactive && (!o.InContainer() || hook.IsShell(o.Job.Argv[0])) {
+	if o.Spec.Interactive && (!o.InContainer() || shells.IsPOSIX(o.Job.Argv[0])) {
 		res.Argv = append([]string{"sh", filepath.Join(dir, "interactive")}, o.Job.Argv...)
 	}
 	return res, nil
