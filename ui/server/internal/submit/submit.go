@@ -342,7 +342,6 @@ func parseAdd(v fsm.View, q api.AddRequest, kit *kitinfo.Inventory) (*spec.Resul
 	if err != nil {
 		return nil, handler.SpecProblem(http.StatusBadRequest, err)
 	}
-	made.FitVersion(v.Version())
 	if len(made.Spec.Exported) > 0 && v.Version() < fsm.Version18 {
 		made.Spec.Exported = nil
 		made.Warnings = append(made.Warnings, spec.Problem{Message: message.New("source.exported_needs_version")})
