@@ -38,9 +38,6 @@ type Result struct {
 	Unknown []Problem
 	// Restarting lists the config's agents that start over after an interruption.
 	Restarting []string
-
-	// scripted is the part of the spec's reservation that comes from #SBATCH lines.
-	scripted fsm.Resources
 }
 
 // Make checks a request and makes a spec of it. A command may have settings in r.Set, which are the config of such a run: a list sweeps, and
@@ -135,13 +132,12 @@ func withSettings(text string, sets []string) (string, *yamldoc.Value, error) {
 
 // maker puts a spec together.
 type maker struct {
-	request  *Request
-	kit      *kitinfo.Inventory
-	root     *yamldoc.Value
-	spec     fsm.Spec
-	lists    bool
-	tidying  []Problem     // warnings about characters that were reinterpreted
-	scripted fsm.Resources // as in Result
+	request *Request
+	kit     *kitinfo.Inventory
+	root    *yamldoc.Value
+	spec    fsm.Spec
+	lists   bool
+	tidying []Problem // warnings about characters that were reinterpreted
 	report
 }
 
@@ -192,7 +188,7 @@ func (m *maker) make() (*Result, error) {
 	if err := m.tryOut(); err != nil {
 		return nil, err
 	}
-	made := &Result{Spec: m.spec, Warnings: m.finish(), Count: m.spec.Count(), Lists: m.lists, Supplied: found.supplied, Unknown: found.fatal, Restarting: found.restarting, scripted: m.scripted}
+	made := &Result{Spec: m.spec, Warnings: m.finish(), Count: m.spec.Count(), Lists: m.lists, Supplied: found.supplied, Unknown: found.fatal, Restarting: found.restarting}
 	if m.spec.NeedsKit() {
 		made.Mistake = mistake(m.root)
 	}

@@ -65,7 +65,7 @@ func askedHostMemory(s *fsm.Spec) any {
 	return units.FormatSize(s.Memory)
 }
 
-// readOnStall stores the default as "", which clusters of older state versions accept.
+// readOnStall stores the default as "", like an option that is not set.
 func readOnStall(v *yamldoc.Value) (string, error) {
 	word, err := oneOf(fsm.StallReport, fsm.StallRestart)(v)
 	if word == fsm.StallReport {
@@ -91,27 +91,7 @@ func (m *maker) reserveAsScript(job *sbatch.Job, config *block) {
 		r.Memory = units.FormatSize(job.MemoryOnNode(nodes, gpus, cpus))
 	}
 	m.applyDirectives(&r, b)
-	m.scripted = b.spec.Resources().Minus(s.Resources())
 	*s = b.spec
-}
-
-// FitVersion drops the reservations of #SBATCH lines, with a warning, if a cluster's state version
-// cannot store them. Job scripts thus keep running during an upgrade. It also drops an opt-out of
-// pauses, or a job script's consent to them, since such a cluster's experiments are never paused.
-func (r *Result) FitVersion(version int) {
-	if version >= fsm.Version17 {
-		return
-	}
-	if s := &r.Spec; s.Resumable != nil && (s.Sbatch || !*s.Resumable) {
-		s.Resumable = nil
-	}
-	if r.scripted.IsZero() {
-		return
-	}
-	r.Spec.CPUs -= r.scripted.CPUs
-	r.Spec.Memory -= r.scripted.Memory
-	r.scripted = fsm.Resources{}
-	r.Warnings = append(r.Warnings, Problem{Message: message.New("sbatch.not_reserved"), Hint: message.New("sbatch.hint_not_reserved")})
 }
 
 // waivedReservations returns the settings that keep a copy of a spec from making the reservations

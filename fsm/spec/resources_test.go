@@ -65,17 +65,3 @@ func TestScriptsReserveResources(t *testing.T) {
 		}
 	}
 }
-
-// A job script that ran before the upgrade keeps running while the cluster is mixed. An explicit
-// option is not dropped silently.
-func TestScriptsRunInOlderClusters(t *testing.T) {
-	made := mustMake(t, Request{Script: "#!/bin/sh\n#SBATCH -c 8 --mem=32G\ntrain\n", Sbatch: true, CPUs: new(2), OnStall: fsm.StallReport})
-	made.FitVersion(fsm.Version17)
-	if made.Spec.Memory == 0 || len(made.Warnings) > 0 {
-		t.Errorf("in a current cluster: %+v", made)
-	}
-	made.FitVersion(fsm.Version11)
-	if made.Spec.Resources() != (fsm.Resources{CPUs: 2}) || made.Spec.OnStall != "" || len(made.Warnings) != 1 {
-		t.Errorf("in an older cluster: %+v", made)
-	}
-}

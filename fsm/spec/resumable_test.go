@@ -42,14 +42,4 @@ func TestResumable(t *testing.T) {
 	if made := mustMake(t, Request{Config: yes, Resume: fsm.ResumeClean}); len(made.Warnings) != 1 {
 		t.Errorf("warnings with resume: clean: %v", made.Warnings)
 	}
-	made := mustMake(t, Request{Script: script, Sbatch: true})
-	made.FitVersion(fsm.Version11)
-	if made.Spec.Resumable != nil {
-		t.Error("a job script consents to pauses during an upgrade")
-	}
-	made = mustMake(t, Request{Command: []string{"train"}, Resumable: new(false)})
-	made.FitVersion(fsm.Version11)
-	if err := fsm.Fit(&fsm.Submit{Spec: made.Spec}, fsm.Version11); err != nil {
-		t.Errorf("an opt-out during an upgrade: %v", err)
-	}
 }

@@ -2,7 +2,6 @@ package submit
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,7 +11,6 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/config"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/local"
-	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/ui/api"
@@ -35,16 +33,6 @@ func passEnvironments(ctx context.Context, env *cli.Env, c *client.Client, r *ap
 			r.Environment = dir
 			active = slices.DeleteFunc(active, func(other string) bool { return other == dir })
 		}
-	}
-	if len(active) == 0 {
-		return
-	}
-	innermost := term.Plain(active[len(active)-1])
-	if status, err := c.Cluster(ctx); err != nil || status.StateVersion < fsm.Version17 { // the submission reports an error
-		if err == nil && r.Environment == "" && len(scripts) > 0 {
-			fmt.Fprintf(env.Stderr, "note: until all machines are upgraded, scripts do not get the active Python environment. To require it: --python %s\n", innermost)
-		}
-		return
 	}
 	r.ActiveEnvironments = active
 }

@@ -29,7 +29,6 @@ type dataSearch struct {
 	spec *fsm.Spec
 	// These query the cluster on their first call.
 	registered func() []finddata.Dataset
-	supported  func() bool
 	localNode  func() (string, error)
 
 	found finddata.Result
@@ -43,14 +42,10 @@ func newDataSearch(ctx context.Context, env *cli.Env, c *client.Client, r api.Ad
 	}
 	return &dataSearch{
 		ios: env.IO, spec: &made.Spec,
-		// The submission reports an unreachable cluster, and an older one has no datasets.
+		// The submission reports an unreachable cluster.
 		registered: sync.OnceValue(func() []finddata.Dataset {
 			all, _ := client.Get[api.DatasetsAnswer](ctx, c, "/api/datasets", url.Values{"brief": {"1"}})
 			return finddata.Locate(all.Datasets)
-		}),
-		supported: sync.OnceValue(func() bool {
-			status, _ := c.Cluster(ctx)
-			return status.StateVersion >= fsm.Version17
 		}),
 		localNode: sync.OnceValues(func() (string, error) { return env.LocalNode(ctx, c) }),
 	}
@@ -78,7 +73,7 @@ func (d *dataSearch) search(code *ship.Snapshot, h submittedCommand) {
 	if code == nil && len(s.Named) == 0 && len(spec.PathsOf(d.spec)) == 0 && !finddata.LoadsWeights(d.spec) {
 		return
 	}
-	if found := finddata.Find(s, d.registered()); len(found.Datasets)+len(found.LocalData) > 0 && d.supported() {
+	if found := finddata.Find(s, d.registered()); len(found.Datasets)+len(found.LocalData) > 0 {
 		d.found = found
 	}
 	if code == nil {

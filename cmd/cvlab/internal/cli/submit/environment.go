@@ -29,7 +29,7 @@ func useDefault(ctx context.Context, c *client.Client, r *api.AddRequest, h *sub
 	}
 	project, err := c.ProjectDefaults(ctx, h.spec.ProjectName())
 	if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.Status < http.StatusInternalServerError {
-		return nil // older servers have no defaults, and the submission reports other causes
+		return nil // the submission reports the cause
 	}
 	r.Environment, h.environment = project.Environment, project.Environment
 	return err

@@ -1,15 +1,12 @@
 package submit
 
 import (
-	"context"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
-	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/ui/api/client"
 )
 
 // kitCheckout returns the checkout of cvlab-kit that contains the current directory, or "".
@@ -40,12 +37,12 @@ func kitEnvironment(checkout string) string {
 }
 
 // kitEnvironments returns the environment to snapshot for a config with shipped code, if any.
-func kitEnvironments(ctx context.Context, c *client.Client, f *submitFlags, h submittedCommand, code string) []string {
+func kitEnvironments(f *submitFlags, h submittedCommand, code string) []string {
 	if !h.kit || code == "" || h.environment != "" || f.noSnapshot {
 		return nil
 	}
 	dir := kitEnvironment(code)
-	if status, err := c.Cluster(ctx); dir == "" || err != nil || status.StateVersion < fsm.Version18 {
+	if dir == "" {
 		return nil
 	}
 	return []string{dir}

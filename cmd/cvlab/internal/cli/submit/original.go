@@ -72,7 +72,7 @@ func (o *original) codeDir(ctx context.Context) string {
 func (o *original) upload(ctx context.Context, dir string) upload {
 	r := o.request
 	r.Environment = o.Spec.Environment
-	u := newUpload(ctx, o.c, &submitFlags{}, r, o.command, dir)
+	u := newUpload(&submitFlags{}, r, o.command, dir)
 	u.fixed = true
 	u.former = ship.OriginOf(o.code)
 	u.formerFiles = o.code.Files

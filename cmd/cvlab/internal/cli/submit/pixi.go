@@ -23,7 +23,7 @@ func (t *caller) usePixi(ctx context.Context, r *api.AddRequest, f *submitFlags)
 	usesPixi := calls || active.Manifest != ""
 	choosesOwn := h.spec == nil || h.environment+h.spec.Image != ""
 	forbidsShipping := calls && (f.noSnapshot || f.noCode)
-	if !usesPixi || choosesOwn || forbidsShipping || !t.onMachine() || !t.current() {
+	if !usesPixi || choosesOwn || forbidsShipping || !t.onMachine() {
 		return h
 	}
 	if !calls {

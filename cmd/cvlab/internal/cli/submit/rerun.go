@@ -201,7 +201,7 @@ func (o *original) currentEnvironments(ctx context.Context, q *api.AddRequest, c
 		return nil
 	}
 	if _, err := o.env.LocalNode(ctx, o.c); err != nil {
-		defaults, _ := o.c.ProjectDefaults(ctx, o.Project) // older servers have none
+		defaults, _ := o.c.ProjectDefaults(ctx, o.Project) // the submission reports an error
 		q.Environment = defaults.Environment
 		return nil
 	}
@@ -215,7 +215,7 @@ func (o *original) currentEnvironments(ctx context.Context, q *api.AddRequest, c
 	addActiveEnvironment(o.env.IO, &r, h, code)
 	useProgramEnvironment(&r, h)
 	passEnvironments(ctx, o.env, o.c, &r, h)
-	dirs := append(environmentsToSnapshot(&submitFlags{}, r, h), kitEnvironments(ctx, o.c, &submitFlags{}, h, code)...)
+	dirs := append(environmentsToSnapshot(&submitFlags{}, r, h), kitEnvironments(&submitFlags{}, h, code)...)
 	q.Environment = r.Environment
 	q.ActiveEnvironments = r.ActiveEnvironments
 	if len(dirs) > 0 && (h.kit || o.Spec.Environment != "") { // or the original's would take precedence

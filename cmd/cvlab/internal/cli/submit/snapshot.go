@@ -35,8 +35,8 @@ func (p *report) useInPlace(r api.AddRequest, covered []string) {
 }
 
 // withPending returns the request for a preview of a submission that will have snapshots of dirs.
-func (t *caller) withPending(r api.AddRequest, dirs []string) api.AddRequest {
-	if len(dirs) > 0 && t.current() {
+func withPending(r api.AddRequest, dirs []string) api.AddRequest {
+	if len(dirs) > 0 {
 		r.EnvironmentSnapshots = []string{api.SnapshotPending}
 	}
 	return r
@@ -164,13 +164,6 @@ func previewSnapshots(ctx context.Context, env *cli.Env, c *client.Client, dirs 
 
 // snapshotNode returns the machine that can take snapshots for this command, or why there is none.
 func snapshotNode(ctx context.Context, env *cli.Env, c *client.Client) (string, error) {
-	status, err := c.Cluster(ctx)
-	if err != nil {
-		return "", err
-	}
-	if status.StateVersion < fsm.Version17 {
-		return "", errors.New("that requires an upgrade of all machines; cvlab machine list shows their versions")
-	}
 	node, err := env.LocalNode(ctx, c)
 	if errors.Is(err, cli.ErrNoLocalNode) {
 		return "", errors.New("this computer is not part of the cluster; use the environment of one of its machines with --python MACHINE:DIRECTORY")

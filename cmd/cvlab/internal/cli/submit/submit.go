@@ -105,12 +105,12 @@ func place(ctx context.Context, env *cli.Env, c *client.Client, p *report, f *su
 	addActiveEnvironment(env.IO, &request, at, code)
 	useProgramEnvironment(&request, at)
 	passEnvironments(ctx, env, c, &request, at)
-	environments := append(environmentsToSnapshot(f, request, at), kitEnvironments(ctx, c, f, at, code)...)
+	environments := append(environmentsToSnapshot(f, request, at), kitEnvironments(f, at, code)...)
 	here.passVariables(&request, at)
 	here.warnUserSite(environments)
 	here.warnDroppedHooks(&request, at, environments)
 	suggestSbatch(env.IO, &request, at)
-	u := newUpload(ctx, c, f, request, at, code)
+	u := newUpload(f, request, at, code)
 	u.data = newDataSearch(ctx, env, c, request)
 	var shipped *ship.Snapshot
 	// The server checks and completes a config by the kit that will read it, also for a preview.
@@ -127,10 +127,10 @@ func place(ctx context.Context, env *cli.Env, c *client.Client, p *report, f *su
 	if f.dryRun {
 		covered := previewSnapshots(ctx, env, c, environments)
 		p.useInPlace(request, covered)
-		return added, "", preview(ctx, p, c, here.withPending(request, covered), u)
+		return added, "", preview(ctx, p, c, withPending(request, covered), u)
 	}
 	u.data.complete(&request)
-	p.preview = func() (api.Preview, error) { return c.Preview(ctx, here.withPending(request, environments)) }
+	p.preview = func() (api.Preview, error) { return c.Preview(ctx, withPending(request, environments)) }
 	covered, err := snapshotEnvironments(ctx, env, c, p, &request, environments, shipped)
 	if err != nil {
 		return added, "", err

@@ -2,7 +2,6 @@ package submit
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,11 +10,9 @@ import (
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
-	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/fsm/spec/pathref"
 	"github.com/deveronica/cvlab/ui/api"
-	"github.com/deveronica/cvlab/ui/api/client"
 )
 
 // upload decides which code a submission ships.
@@ -32,30 +29,16 @@ type upload struct {
 	// former is the origin of the code that a rerun replaces, and formerFiles are its files.
 	former      pathref.Origin
 	formerFiles []api.CodeFile
-	// current reports whether all nodes honor a snapshot's origin. Older ones would start in the
-	// root of the tree.
-	current func() bool
 	// data searches the submission for data directories.
 	data *dataSearch
 }
 
-func newUpload(ctx context.Context, c *client.Client, f *submitFlags, r api.AddRequest, h submittedCommand, dir string) upload {
-	u := upload{dir: dir, fixed: f.request.Code != "" || f.noCode || h.kit, command: h, with: f.with, env: r.Env, current: honorsOrigin(ctx, c)}
+func newUpload(f *submitFlags, r api.AddRequest, h submittedCommand, dir string) upload {
+	u := upload{dir: dir, fixed: f.request.Code != "" || f.noCode || h.kit, command: h, with: f.with, env: r.Env}
 	if !h.kit && r.Image == "" && len(h.words) > 0 {
 		u.editable = editableFor(r, h)
 	}
 	return u
-}
-
-func honorsOrigin(ctx context.Context, c *client.Client) func() bool {
-	version := 0
-	return func() bool {
-		if version == 0 {
-			status, _ := c.Cluster(ctx) // the submission reports an unreachable cluster
-			version = status.StateVersion
-		}
-		return version >= fsm.Version17
-	}
 }
 
 // take reads the code. It returns nil if nothing is shipped, and otherwise also the name of the
@@ -92,9 +75,6 @@ func (u upload) take(ctx context.Context, ios *term.IO) (*ship.Snapshot, string,
 }
 
 func (u upload) takeWidest(ctx context.Context, t ship.Tree) (*ship.Snapshot, error) {
-	if t.Start != "" && !u.current() {
-		return nil, errors.New("starting in a subdirectory requires an upgrade of all machines; cvlab machine list shows their versions")
-	}
 	s, err := ship.Take(ctx, t)
 	if err != nil {
 		return nil, err

@@ -37,11 +37,7 @@ func (u upload) notes(s *ship.Snapshot) []string {
 	}
 	moved, kept := u.absolutePaths(origin)
 	shipped, live := u.editablePaths(s)
-	if len(moved)+len(shipped) > 0 && !u.current() {
-		add("until all machines are upgraded, runs may read these in place, including later edits: %s", slices.Concat(moved, shipped))
-	} else {
-		add("runs use their own copy of %s", moved)
-	}
+	add("runs use their own copy of %s", moved)
 	add("runs use these paths in place, as they are on the machine when the run starts: %s", kept)
 	add("installed in editable mode but not uploaded, so runs import what the machine has there when they start: %s", live)
 	add("rebuilt in place on import, so runs do not use the uploaded copy: %s", slices.Clone(u.editable.Fixed))

@@ -18,7 +18,6 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
-	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/credential"
 	"github.com/deveronica/cvlab/fsm/sbatch"
 	"github.com/deveronica/cvlab/fsm/spec"
@@ -61,9 +60,9 @@ func isCredential(name, value string) bool {
 type caller struct {
 	ios       *term.IO
 	variables map[string]string
-	// current reports whether the cluster has fsm.Version18, and onMachine whether this
-	// computer is part of it. Like secrets, they query the cluster.
-	current, onMachine func() bool
+	// onMachine reports whether this computer is part of the cluster. Like secrets, it queries the
+	// cluster.
+	onMachine func() bool
 	// secrets returns the stored secrets that runs in a project get.
 	secrets func(project string) []api.ReceivedSecret
 }
@@ -75,10 +74,6 @@ func newCaller(ctx context.Context, env *cli.Env, c *client.Client) *caller {
 		t.variables[name] = value
 	}
 	// The submission reports the errors of these requests.
-	t.current = sync.OnceValue(func() bool {
-		status, _ := c.Cluster(ctx)
-		return status.StateVersion >= fsm.Version18
-	})
 	t.onMachine = sync.OnceValue(func() bool {
 		_, err := env.LocalNode(ctx, c)
 		return err == nil
@@ -102,7 +97,7 @@ func (t *caller) passVariables(r *api.AddRequest, h submittedCommand) {
 	}
 	offered := map[string]string{}
 	var lost []string
-	if h.spec.Sbatch && t.current() {
+	if h.spec.Sbatch {
 		export := cmp.Or(sbatch.Export(t.variables["SBATCH_EXPORT"]), sbatch.Parse(h.spec.Script).Export)
 		offered = export.Values()
 		for name, value := range t.variables {
@@ -112,7 +107,7 @@ func (t *caller) passVariables(r *api.AddRequest, h submittedCommand) {
 		}
 	} else {
 		lost = t.relevant(r, h)
-		if value := t.variables["PYTHONNOUSERSITE"]; value != "" && t.current() { // see warnUserSite
+		if value := t.variables["PYTHONNOUSERSITE"]; value != "" { // see warnUserSite
 			offered["PYTHONNOUSERSITE"] = value
 		}
 	}

@@ -58,7 +58,7 @@ func TestPassVariables(t *testing.T) {
 	} {
 		var out strings.Builder
 		here := &caller{
-			ios: &term.IO{Stderr: &out}, variables: c.have, current: func() bool { return true }, onMachine: func() bool { return !c.laptop },
+			ios: &term.IO{Stderr: &out}, variables: c.have, onMachine: func() bool { return !c.laptop },
 			secrets: func(string) []api.ReceivedSecret { return []api.ReceivedSecret{{Name: "STORED_TOKEN"}} },
 		}
 		here.passVariables(&c.request, lookHere(c.request))
