@@ -4,10 +4,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 )
 
@@ -17,7 +18,7 @@ import (
 //
 // A list of words is run without a shell. A text is run by bash -c. No value can break out of its place there: a value of
 // letters, digits and _ . / : @ % + , - is written into the script; any other becomes a positional parameter of the shell,
-// which is expanded but never parsed as script.
+// which is expanded but never parsed as script. Argv fails if such a value has a place where no parameter can stand.
 func Argv(s *fsm.Spec, ordinal int, dir string) ([]string, error) {
 	if s.NeedsKit() {
 		return nil, nil
@@ -27,7 +28,7 @@ func Argv(s *fsm.Spec, ordinal int, dir string) ([]string, error) {
 		return nil, fmt.Errorf("expand the command of experiment %d of its sweep: %w", ordinal, err)
 	}
 	if s.Shell != "" {
-		return shellArgv(s.Shell, values), nil
+		return shellArgv(s.Shell, values)
 	}
 	argv := make([]string, 0, len(s.Command))
 	for _, word := range s.Command {
@@ -61,61 +62,49 @@ func inWord(words []string, _ int) string {
 	return cmdline.QuoteWords(words)
 }
 
-func shellArgv(script string, values map[string][]string) []string {
+// parameterForms refer to a positional parameter as part of one word.
+var parameterForms = [...]string{
+	cmdline.Bare:         `"${%d}"`,
+	cmdline.DoubleQuoted: `${%d}`,
+	cmdline.SingleQuoted: `'"${%d}"'`,
+	cmdline.DollarQuoted: `'"${%d}"$'`,
+}
+
+func shellArgv(script string, values map[string][]string) (_ []string, err error) {
 	var params []string
-	quotes := quoteScan{script: script}
-	place := func(v string, quote byte) string {
+	quotings := sync.OnceValues(func() ([]cmdline.Quoting, error) { return cmdline.Quotings(script) })
+	place := func(v string, offset int) string {
 		if cmdline.Harmless().MatchString(v) {
 			return v
 		}
-		n := slices.Index(params, v)
-		if n < 0 {
-			n = len(params)
+		all, invalid := quotings()
+		if invalid != nil || all[offset] == cmdline.NoParameters {
+			why := message.New("config.shell_place")
+			if invalid != nil {
+				why = message.New("config.shell_syntax", "error", invalid.Error())
+			}
+			err = refuse(Problem{Key: blockKey + ".command", Message: why, Hint: message.New("config.hint_shell_place")})
+			return ""
+		}
+		if !slices.Contains(params, v) {
 			params = append(params, v)
 		}
-		ref := "${" + strconv.Itoa(n+1) + "}"
-		switch quote {
-		case '"':
-			return ref
-		case '\'':
-			return `'"` + ref + `"'`
-		}
-		return `"` + ref + `"`
+		return fmt.Sprintf(parameterForms[all[offset]], slices.Index(params, v)+1)
 	}
-	script = fill(script, values, func(words []string, offset int) string {
-		out, quote := make([]string, len(words)), quotes.upTo(offset)
+	filled := fill(script, values, func(words []string, offset int) string {
+		out := make([]string, len(words))
 		for i, w := range words {
-			out[i] = place(w, quote)
+			out[i] = place(w, offset)
 		}
 		return strings.Join(out, " ")
 	})
-	if len(params) == 0 {
-		return []string{"bash", "-c", script}
+	switch {
+	case err != nil:
+		return nil, err
+	case len(params) == 0:
+		return []string{"bash", "-c", filled}, nil
 	}
-	return append([]string{"bash", "-c", script, "bash"}, params...)
-}
-
-// quoteScan follows the quotes of a script. A wrong answer, as inside of a here-document, puts quotes where none belong; it
-// cannot make a value into script.
-type quoteScan struct {
-	script string
-	at     int
-	open   byte
-}
-
-// upTo gives the quote that the script is inside of at an offset, 0 for none; offsets must not go back.
-func (q *quoteScan) upTo(offset int) byte {
-	for ; q.at < offset; q.at++ {
-		switch c := q.script[q.at]; {
-		case c == '\\' && q.open != '\'':
-			q.at++
-		case q.open == 0 && (c == '"' || c == '\''):
-			q.open = c
-		case c == q.open:
-			q.open = 0
-		}
-	}
-	return q.open
+	return append([]string{"bash", "-c", filled, "bash"}, params...), nil
 }
 
 // CommandText returns the command of an experiment, with its values, as one would type it in a

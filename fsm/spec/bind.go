@@ -85,7 +85,7 @@ func WithOptions(s *fsm.Spec, sets []string, got Received) *fsm.Spec {
 			out.Command = slices.Clone(s.Command)
 			out.Command[c.Inner] = text
 		default:
-			out.Command = cmdline.Texts(cmdline.Scan(text))
+			out.Command, _ = cmdline.SplitWords(text) // edits replace whole words, so the quotes still match
 		}
 		if storeCommand(&out) == nil { // otherwise the key is reported as unused
 			s = &out

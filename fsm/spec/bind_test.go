@@ -12,7 +12,10 @@ import (
 	"github.com/deveronica/cvlab/fsm/spec/internal/yamldoc"
 )
 
-func argvOf(line string) []string { return cmdline.Texts(cmdline.Scan(line)) }
+func argvOf(line string) []string {
+	words, _ := cmdline.SplitWords(line)
+	return words
+}
 
 // Each case runs as a submission, a rerun and a draft, with the command as words and as a script.
 func TestSetReplacesOptions(t *testing.T) {
@@ -66,7 +69,12 @@ func TestSetInScripts(t *testing.T) {
 		{`python t.py --lr 1; python e.py --lr 0`, "lr=2", ""},
 		{`python t.py --lr $(cat lr)`, "lr=2", ""},
 		{`python t.py --lr 1>log`, "lr=2", `python t.py --lr 2 1>log`},
-		{`(python t.py --lr 1)`, "lr=2", ""},
+		{`(python t.py --lr 1)`, "lr=2", `(python t.py --lr 2)`},
+		{"python t.py \\\n  --lr 1 \\\n  --x # don't --lr 3", "lr=2", "python t.py \\\n  --lr 2 \\\n  --x # don't --lr 3"},
+		{"python t.py --lr 1 <<E\nx --lr 3\nE", "lr=2", "python t.py --lr 2 <<E\nx --lr 3\nE"},
+		{`python t.py --lr 1 --tag $(tag --lr 3; date)`, "lr=2", `python t.py --lr 2 --tag $(tag --lr 3; date)`},
+		{`for s in 1 2; do python t.py --lr 1; done`, "lr=2", `for s in 1 2; do python t.py --lr 2; done`},
+		{`for f (*.py) python t.py --lr 1`, "lr=2", ""}, // zsh
 		{`lr=1 python t.py`, "lr=2", ""},
 		{`python t.py --name a`, "name=b; reboot", ""},
 		{"cat <<E\nx --lr 1\nE", "lr=2", ""},

@@ -163,10 +163,16 @@ func TestArgvOfTheKitIsNone(t *testing.T) {
 // TestShellValuesCannotBreakOut runs real shells: whatever the value and wherever its place, the program sees the value as
 // one word, and nothing else happens.
 func TestShellValuesCannotBreakOut(t *testing.T) {
-	script := `printf '%s\n' {v} "{v}" '{v}' a"{{v}}"b end\"{v} # '`
+	script := `# don't {v}
+printf '%s\n' {v} "{v}" '{v}' a"{{v}}"b end\"{v} # '
+printf '%s\n' \
+  $'{v}\x41' "$(printf '[%s]' {v} '{v}')" {--v} $(( {n} * 2 ))
+cat <<E
+it's "{v}" $(printf '[%s]' {v})
+E`
 	rapid.Check(t, func(t *rapid.T) {
 		v := rapid.StringOfN(rapid.RuneFrom([]rune("ab; '\"\\$(){}`|&<>*?~#!\t\n=-é")), 0, 12, -1).Draw(t, "value")
-		config := "cvlab:\n  command: " + yamlQuote(script) + "\nv: " + yamlQuote(v) + "\n"
+		config := "cvlab:\n  command: " + yamlQuote(script) + "\nn: 4\nv: " + yamlQuote(v) + "\n"
 		made, err := parse(config, spec.Request{})
 		if err != nil {
 			t.Fatal(err)
@@ -176,11 +182,29 @@ func TestShellValuesCannotBreakOut(t *testing.T) {
 			t.Fatal(err)
 		}
 		out, err := exec.Command(argv[0], argv[1:]...).CombinedOutput()
-		want := strings.Join([]string{v, v, v, "a" + v + "b", `end"` + v, ""}, "\n")
+		want := strings.Join([]string{v, v, v, "a" + v + "b", `end"` + v, v + "A", "[" + v + "][" + v + "]", "--v", v, "8", `it's "` + v + `" [` + v + "]", ""}, "\n")
 		if err != nil || string(out) != want {
 			t.Fatalf("ran %q\ngot  %q, %v\nwant %q", argv, out, err, want)
 		}
 	})
+}
+
+// A value that needs quotes is refused where it would be lost or evaluated. Others are not.
+func TestShellValuesWithoutASafePlace(t *testing.T) {
+	for script, want := range map[string]string{
+		"cat <<'E'\n{v}\nE":       "quoted delimiter",
+		"cat <<\\E\n$(x {v})\nE":  "quoted delimiter",
+		`echo $(( "{v}" + 1 ))`:   "arithmetic",
+		`for f (*.py) echo '{v}'`: "not valid bash",
+	} {
+		config := "cvlab:\n  command: " + yamlQuote(script) + "\nv: "
+		if _, err := parse(config+"a[$(b)]", spec.Request{}); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: got %v, want %s", script, err, want)
+		}
+		if _, err := parse(config+"1", spec.Request{}); err != nil {
+			t.Errorf("%q with a number: %v", script, err)
+		}
+	}
 }
 
 // yamlQuote writes any text as a YAML scalar.

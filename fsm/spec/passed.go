@@ -27,7 +27,8 @@ type Passed struct {
 // PassedBy analyzes the command of a spec.
 func PassedBy(s *fsm.Spec) *Passed {
 	p := &Passed{spec: s, command: cmdline.Parse(s), args: map[string][]cmdline.Argument{}, used: map[string]bool{}}
-	p.readsConfig = s.ReadsConfig || mentionsConfig(s) || slices.ContainsFunc(cmdline.Texts(cmdline.Scan(p.command.Text)), cmdline.IsConfig)
+	words := strings.FieldsFunc(p.command.Text, func(r rune) bool { return strings.ContainsRune(" \t\r\n;&|'\"", r) })
+	p.readsConfig = s.ReadsConfig || mentionsConfig(s) || slices.ContainsFunc(words, cmdline.IsConfig)
 	for _, a := range p.command.Args {
 		p.args[cmdline.CanonicalKey(a.Name)] = append(p.args[cmdline.CanonicalKey(a.Name)], a)
 	}

@@ -145,6 +145,7 @@ var owners = map[string][]string{
 	"github.com/modelcontextprotocol":  {"ui/assistant"},
 	"github.com/c-bata/goptuna":        {"ui/analysis/search"},
 	"github.com/jedib0t/go-pretty":     {"cmd/cvlab/internal/term"},
+	"mvdan.cc/sh":                      {"fsm/spec/cmdline"},
 	"go.uber.org/goleak":               {"executor/testlib/leaks"},
 	"github.com/spf13/cobra":           {"cmd"},
 }

@@ -42,8 +42,8 @@ type Argument struct {
 
 var argumentName = lazyregexp.New(`^(?:(--?[A-Za-z][\w.-]*)(?:=|$)|(\+{0,2}[A-Za-z_][\w./@-]*)=|\{(--[\w.-]+)\}$)`)
 
-// Parse finds the named arguments in the command of a spec. It finds none in a script with
-// a here-document, whose words need not be arguments.
+// Parse finds the named arguments in the command of a spec. It finds none in a script that is not
+// valid bash.
 func Parse(s *fsm.Spec) *Command {
 	c := &Command{Text: s.Shell, Inner: innerScript(s.Command)}
 	switch {
@@ -52,16 +52,9 @@ func Parse(s *fsm.Spec) *Command {
 	case s.Shell == "":
 		c.Text = QuoteWords(s.Command)
 	}
-	if strings.Contains(c.Text, "<<") {
-		return c
-	}
-	for words := Scan(c.Text); len(words) > 0; {
-		end := slices.IndexFunc(words, func(w Word) bool { return w.Operator })
-		if end < 0 {
-			end = len(words)
-		}
-		c.addCall(words[:end])
-		words = words[min(end+1, len(words)):]
+	calls, _ := Scan(c.Text)
+	for _, words := range calls {
+		c.addCall(words)
 	}
 	return c
 }
@@ -92,21 +85,17 @@ func CommandWords(s *fsm.Spec) []string {
 	return s.Command
 }
 
-var redirection = lazyregexp.New(`^\d*[<>]`)
-
 func (c *Command) addCall(words []Word) {
-	if i := slices.IndexFunc(words, func(w Word) bool { return redirection().MatchString(c.Text[w.From:w.To]) }); i >= 0 {
-		words = words[:i]
+	for i := 1; i < len(words); i++ {
+		if strings.ContainsAny(c.Text[words[i-1].To:words[i].From], "<>") { // an edit must not span a redirection
+			words = words[:i]
+		}
 	}
 	at, program := programIn(words)
 	if at < 0 {
 		return
 	}
 	c.Calls = append(c.Calls, Call{Program: program, End: words[len(words)-1].To})
-	for i := range words {
-		w := &words[i]
-		w.Dynamic = w.Dynamic || (c.Text[w.From:w.To] == w.Text && strings.ContainsAny(w.Text, "<>()"))
-	}
 	for i := at + 1; i < len(words); i++ {
 		m := argumentName().FindStringSubmatch(words[i].Text)
 		if m == nil {

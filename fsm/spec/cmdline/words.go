@@ -9,67 +9,7 @@ import (
 type Word struct {
 	Text     string
 	From, To int
-	// Dynamic is set if the shell computes the word, and Operator for separators such as &&.
-	Dynamic, Operator bool
-}
-
-// Scan splits a script into words without their quotes, and operators.
-func Scan(script string) []Word {
-	var words []Word
-	for i := 0; i < len(script); {
-		switch c := script[i]; {
-		case c == ' ' || c == '\t' || c == '\r':
-			i++
-		case strings.HasPrefix(script[i:], "\\\n"):
-			i += 2
-		case c == '#':
-			for i < len(script) && script[i] != '\n' {
-				i++
-			}
-		case strings.IndexByte(shellOperators, c) >= 0:
-			words = append(words, Word{Operator: true})
-			i++
-		default:
-			word := shellWord(script, i)
-			words = append(words, word)
-			i = word.To
-		}
-	}
-	return words
-}
-
-const shellOperators = ";&|\n"
-
-// shellWord reads the word that starts at offset from.
-func shellWord(script string, from int) Word {
-	word := Word{From: from}
-	var text strings.Builder
-	var open byte
-	i := from
-	for ; i < len(script); i++ {
-		c := script[i]
-		if open == 0 && strings.IndexByte(" \t\r"+shellOperators, c) >= 0 {
-			break
-		}
-		isEscape := c == '\\' && i+1 < len(script)
-		switch {
-		case isEscape && (open == 0 || (open == '"' && strings.IndexByte("$`\"\\\n", script[i+1]) >= 0)):
-			i++
-			if script[i] != '\n' {
-				text.WriteByte(script[i])
-			}
-		case c == open:
-			open = 0
-		case open == 0 && (c == '\'' || c == '"'):
-			open = c
-		default:
-			word.Dynamic = word.Dynamic || (open != '\'' && (c == '$' || c == '`'))
-			text.WriteByte(c)
-		}
-	}
-	word.Text = text.String()
-	word.To = i
-	return word
+	Dynamic  bool // the shell computes the word
 }
 
 // SplitWords splits a command line into words, with the quotes and backslashes of a shell.

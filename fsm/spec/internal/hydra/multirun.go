@@ -28,27 +28,23 @@ type Axis struct {
 // Find returns the first Hydra multirun in a spec's command, or nil if it has none that sweeps. The
 // error reports a multirun whose jobs cannot be listed. A range may have at most limit values.
 func Find(s *fsm.Spec, limit int) (*Multirun, error) {
-	words := cmdline.Scan(s.Shell)
+	calls, _ := cmdline.Scan(s.Shell) // a script that is not valid bash is left alone
+	var argv []cmdline.Word
 	for _, word := range s.Command {
-		words = append(words, cmdline.Word{Text: word})
+		argv = append(argv, cmdline.Word{Text: word})
 	}
-	for from := 0; from < len(words); {
-		to := from
-		for to < len(words) && !words[to].Operator {
-			to++
-		}
+	for _, words := range append(calls, argv) {
 		m := &Multirun{words: words}
-		for i := from + 1; i < to; i++ {
-			if selectsMultirun(words[i:to]) {
+		for i := 1; i < len(words); i++ {
+			if selectsMultirun(words[i:]) {
 				m.flags = append(m.flags, i)
 			}
 		}
 		if len(m.flags) > 0 {
-			if err := m.readAxes(from, to, limit); err != nil || len(m.Axes) > 0 {
+			if err := m.readAxes(limit); err != nil || len(m.Axes) > 0 {
 				return m, err
 			}
 		}
-		from = to + 1
 	}
 	return nil, nil
 }
@@ -65,12 +61,13 @@ func selectsMultirun(words []cmdline.Word) bool {
 	return false
 }
 
-func (m *Multirun) readAxes(from, to, limit int) error {
+func (m *Multirun) readAxes(limit int) error {
+	from := 0
 	// Assignments before the program are environment variables.
-	for from < to && (m.words[from].Text == "env" || cmdline.Override().MatchString(m.words[from].Text)) {
+	for from < len(m.words) && (m.words[from].Text == "env" || cmdline.Override().MatchString(m.words[from].Text)) {
 		from++
 	}
-	for i := from; i < to; i++ {
+	for i := from; i < len(m.words); i++ {
 		word := m.words[i]
 		o := cmdline.Override().FindStringSubmatch(word.Text)
 		if o == nil {
