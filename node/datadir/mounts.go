@@ -102,12 +102,14 @@ func MountPoints() (map[string]bool, error) {
 	return points, nil
 }
 
+var fstabEscapes = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
+
 // listed returns the mount points in the contents of /etc/fstab.
 func listed(table string) map[string]bool {
 	points := map[string]bool{}
 	for line := range strings.Lines(table) {
 		if f := strings.Fields(line); len(f) > 2 && !strings.HasPrefix(f[0], "#") && strings.HasPrefix(f[1], "/") {
-			points[filepath.Clean(proc.UnescapeMount(f[1]))] = true
+			points[filepath.Clean(fstabEscapes.Replace(f[1]))] = true
 		}
 	}
 	return points
