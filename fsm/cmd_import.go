@@ -92,6 +92,9 @@ func (c *Import) apply(t *tx) Result {
 	if c.Results != nil && c.Results.malformed().IsZero() {
 		t.texts.ofResults(c.Results)
 		e.Results = c.Results
+		if t.meta.version() >= Version20 {
+			e.Results = t.withOneName(e, e.Results)
+		}
 	}
 	switch c.Class {
 	case ClassCompleted:

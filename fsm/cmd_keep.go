@@ -97,6 +97,24 @@ func (t *tx) beginRanking() {
 	}
 }
 
+// noteLostMetrics restarts the notice period of a project if one of its finished runs was read again
+// and has lost a metric. That may have been the goal, which protected the run as the best one.
+func (t *tx) noteLostMetrics(e *Experiment, old *Results) {
+	project := t.view().Project(e.Project)
+	if project == nil || !e.Status.Ended() {
+		return
+	}
+	names := slices.Concat(e.Results.Names(), e.Results.formerNames())
+	isLost := func(name string) bool { return !slices.Contains(names, name) }
+	hasGoal := project.Metric != "" || len(project.Own) > 0
+	if hasGoal && slices.ContainsFunc(slices.Concat(old.Names(), old.formerNames()), isLost) {
+		p := *project
+		p.KeepSince = t.now
+		t.meta.KeepIndex = t.index
+		t.put(&p)
+	}
+}
+
 // DefaultKeep returns the retention period of projects that have none of their own.
 func (v View) DefaultKeep() Keep { return cmp.Or(v.meta.Keep, KeepForever) }
 

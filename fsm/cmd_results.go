@@ -57,7 +57,8 @@ type Metric struct {
 	Unmeasured bool `json:"unmeasured,omitempty" since:"17"`
 	// Pattern is set if the values suggest that the series does not measure the model.
 	Pattern Pattern `json:"pattern,omitempty" since:"18"`
-	// Former holds the names under which earlier releases reported the same series.
+	// Former holds the names under which releases before Version19 reported the same series. From
+	// Version20 on, it has only those of goals that could not be migrated.
 	Former []string `json:"former,omitempty" since:"19"`
 }
 
@@ -255,7 +256,12 @@ func (t *tx) tell(a *Attempt, r *Results) {
 		if e.Status == Completed && e.Origin == "" && told.Warning != e.Results.warning() {
 			e.Message = completionMessage(&told, a)
 		}
+		old := e.Results
 		e.Results = &told
+		if t.meta.version() >= Version20 {
+			e.Results = t.withOneName(e, e.Results)
+			t.noteLostMetrics(e, old)
+		}
 		t.putExperiment(e)
 	}
 }

@@ -78,7 +78,8 @@ func (r *Results) Find(name string) *Metric {
 }
 
 // Renamed returns the metric that an earlier release reported under a name, preferably in the same
-// case. It returns nil if there is none, or if a metric has that name now. r may be nil.
+// case. It returns nil if there is none, or if a metric has that name now. See Metric.Former. r may
+// be nil.
 func (r *Results) Renamed(name string) *Metric {
 	if r == nil {
 		return nil

@@ -160,6 +160,8 @@ func recordLogs(t *testing.T, version int) {
 	keep("group", groupLog(t))
 	keep("compressed", compressedLog(t))
 	keep("hardware", hardwareLog(t))
+	keep("former goals", formerGoalsLog(t))
+	keep("former names in texts", formerTextsLog(t))
 	for i, scenario := range resourceLogs() {
 		keep(fmt.Sprint("resources ", i), scenario(t).log)
 	}

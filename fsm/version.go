@@ -86,6 +86,8 @@ import (
 //	   an experiment may continue the attempts of another;
 //	   files of unfinished runs are chosen when those end; checkpoints can be deleted on their own;
 //	   an idempotency key identifies the client's request, whatever a node derives from it
+//	20 a metric has one name, which goals, searches, views and reports get in place of former ones;
+//	   retention gives notice when a run that is read again loses a metric
 const (
 	Oldest    = 1
 	Version2  = 2
@@ -101,7 +103,8 @@ const (
 	Version17 = 17
 	Version18 = 18
 	Version19 = 19
-	Newest    = Version19 + testVersions
+	Version20 = 20
+	Newest    = Version20 + testVersions
 )
 
 // Floor is the oldest state version at which a node works. Below it, a node only replays the log,
@@ -152,6 +155,8 @@ func (c *Raise) apply(t *tx) Result {
 			t.beginSlicing()
 		case Version18:
 			t.beginBatchVerdicts()
+		case Version20:
+			t.migrateMetricNames()
 		}
 		t.meta.Version = next
 	}

@@ -7,8 +7,8 @@ import (
 )
 
 // Match returns the name in available that name refers to, or "" if there is none. It lets goals,
-// views and reports outlive a change in how a metric is named. fsm.Results.Find also knows a run's
-// former names. The first rule that applies decides:
+// views and reports outlive a change in how a metric is named.
+// The first rule that applies decides:
 //
 //  1. The same name, preferably in the same case.
 //  2. A name that ends in it: acc finds val/acc. Validation is preferred, and training comes last.
