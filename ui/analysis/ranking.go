@@ -30,27 +30,6 @@ func Reported(experiments []*fsm.Experiment) map[string]int {
 	return counts
 }
 
-// CurrentName returns what the experiments call a metric that an earlier release reported under
-// name. It returns any other name unchanged.
-func CurrentName(experiments []*fsm.Experiment, name string) string {
-	for _, e := range experiments {
-		if m := e.Results.Renamed(name); m != nil {
-			return m.Name
-		}
-	}
-	return name
-}
-
-// Current returns a copy of a ranking with the current name of its metric. r may be nil.
-func Current(experiments []*fsm.Experiment, r *api.Ranking) *api.Ranking {
-	if r == nil {
-		return nil
-	}
-	current := *r
-	current.Metric = CurrentName(experiments, r.Metric)
-	return &current
-}
-
 // RankingOf returns the ranking that users chose, or else the result of GuessRanking.
 func RankingOf(chosen fsm.Scoring, experiments []*fsm.Experiment) *api.Ranking {
 	if chosen.Metric != "" {

@@ -1,9 +1,13 @@
 package api
 
 import (
+	"cmp"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/metricname"
 )
 
 // Checkpoint is one published checkpoint of an experiment. Its files may no longer exist on their
@@ -183,8 +187,6 @@ type MetricSeries struct {
 	Gaps uint64 `json:"gaps,omitempty"`
 	// Name is the run's own name for the series, if it was requested under another Key.
 	Name string `json:"name,omitempty"`
-	// Former holds the names under which earlier releases reported the series.
-	Former []string `json:"former,omitempty"`
 	// Split is train, validation or test. It is omitted if it is unknown.
 	Split fsm.Split `json:"split,omitempty"`
 	// InEpochs reports that its steps count epochs, and are fractional within an epoch.
@@ -258,4 +260,19 @@ type Imported struct {
 	// Warning names what an imported run lacks.
 	Warning string `json:"warning,omitempty"`
 	Codes   Codes  `json:"codes,omitzero"`
+}
+
+// OwnMetrics returns Metrics without those that belong to one of several trainings.
+func (e *Experiment) OwnMetrics() map[string]Value {
+	own := maps.Clone(e.Metrics)
+	maps.DeleteFunc(own, func(_ string, v Value) bool { return v.AliasOf != "" })
+	return own
+}
+
+// Metric returns the metric that a name refers to, as fsm.Results.Find does, or else that of one of
+// several trainings.
+func (e *Experiment) Metric(name string) (Value, bool) {
+	own := metricname.Match(name, slices.Collect(maps.Keys(e.OwnMetrics())))
+	v, has := e.Metrics[cmp.Or(own, name)]
+	return v, has
 }

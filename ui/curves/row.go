@@ -153,7 +153,7 @@ func ReadRows(ctx context.Context, charts Charts, q MetricsRequest, all []api.Me
 		return nil, fmt.Errorf("read the result row: %w", err)
 	}
 	for _, r := range got.Rows {
-		if r.Source.File != "" { // nodes of earlier releases name no attempt, or no source at all
+		if r.Source.File != "" { // only a joined series names its attempt
 			r.Source.Attempt = cmp.Or(r.Source.Attempt, q.Attempt.Number)
 		}
 		r.addFinal(all)

@@ -97,7 +97,7 @@ func pointsOf(run *metrics.Run, s *metrics.Series, q MetricsRequest) ([]metrics.
 // SumSeries returns the summary of a series, as shown in lists.
 func SumSeries(s *metrics.Series) api.MetricSeries {
 	one := api.MetricSeries{
-		Key: s.Key, Former: s.Former, File: s.File, Count: uint64(s.All.N), Gaps: uint64(s.Gaps), InEpochs: !s.Stepped,
+		Key: s.Key, File: s.File, Count: uint64(s.All.N), Gaps: uint64(s.Gaps), InEpochs: !s.Stepped,
 		BestSoFar: s.BestSoFar, Partial: s.Partial,
 		Last: api.Number(s.All.Last), LastStep: api.Number(s.LastStep), FirstStep: api.Number(s.All.From),
 		Least: api.Number(s.All.Min), LeastStep: api.Number(s.All.MinStep), Most: api.Number(s.All.Max), MostStep: api.Number(s.All.MaxStep),

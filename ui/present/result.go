@@ -44,13 +44,13 @@ func (s *Presenter) results(e *fsm.Experiment, x *api.Experiment) {
 	for i, m := range e.Results.Metrics {
 		x.Metrics[m.Name] = metricValue(m, splits[i])
 	}
-	for _, m := range e.Results.Metrics {
-		addAliases(x, m.Name, x.Metrics[m.Name], m.Former)
-	}
-	if former := (fsm.Results{Metrics: e.Results.Former}); len(former.Metrics) > 0 {
-		for i, split := range metricname.Splits(former.Names()) {
-			m := former.Metrics[i]
-			addAliases(x, m.Name, metricValue(m, split), append([]string{m.Name}, m.Former...))
+	ofTrainings := fsm.Results{Metrics: e.Results.Former}
+	for i, split := range metricname.Splits(ofTrainings.Names()) {
+		m := ofTrainings.Metrics[i]
+		value := metricValue(m, split)
+		value.AliasOf = m.Name
+		if _, taken := x.Metrics[m.Name]; !taken {
+			x.Metrics[m.Name] = value
 		}
 	}
 	x.Result = Result(e, s.Ranking(e), nil)
@@ -62,17 +62,6 @@ func (s *Presenter) results(e *fsm.Experiment, x *api.Experiment) {
 func metricValue(m fsm.Metric, split metricname.Split) api.Value {
 	return api.Value{
 		Last: api.Number(m.Last), Min: api.Number(m.Min), Max: api.Number(m.Max), Diverged: (*api.Number)(m.Diverged), Split: string(split),
-	}
-}
-
-// addAliases lists a metric under its former names, because saved copies of the Python client look
-// up the exact key.
-func addAliases(x *api.Experiment, current string, v api.Value, former []string) {
-	v.AliasOf = current
-	for _, name := range former {
-		if _, taken := x.Metrics[name]; !taken {
-			x.Metrics[name] = v
-		}
 	}
 }
 

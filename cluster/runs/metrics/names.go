@@ -21,8 +21,6 @@ type Series struct {
 	// with a path element: "val/loss".
 	Key  string
 	File string
-	// Former holds the names under which earlier releases reported it.
-	Former []string
 	// All summarizes the entire series: All.Min, All.Max and their steps. All.Last is the last
 	// finite value, at LastStep, or NaN if the series has diverged.
 	All      Bucket
@@ -118,7 +116,6 @@ func (r *Run) named(all []*entry, fromOutput bool) []Series {
 	}
 	slices.SortFunc(series, func(a, b Series) int { return cmp.Compare(a.Key, b.Key) })
 	judge(series)
-	addFormerNames(series, r.formerNames())
 	return series
 }
 

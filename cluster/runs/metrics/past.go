@@ -29,8 +29,7 @@ type past struct {
 	Attempts []pastAttempt `json:"attempts"` // oldest first
 	Entries  []pastEntry   `json:"entries"`
 	// FromZero is set if the output counts epochs from 0, which only the first attempt shows.
-	FromZero bool                 `json:"from_zero,omitempty"`
-	Former   []formats.FormerName `json:"former,omitempty"`
+	FromZero bool `json:"from_zero,omitempty"`
 	// Forms is as in formats.Findings, and sorted.
 	Forms []string `json:"forms,omitempty"`
 	// Placed and Strides are as in formats.Findings.
@@ -172,7 +171,7 @@ func (r *Run) copyHistory(dir string) (*past, error) {
 		return nil, err
 	}
 	output := cmp.Or(r.sources[outputFile], &source{})
-	p := &past{FromZero: output.FromZero, Former: r.formerNames(), Forms: union(output.Forms), Placed: output.Placed}
+	p := &past{FromZero: output.FromZero, Forms: union(output.Forms), Placed: output.Placed}
 	p.Strides = output.Strides
 	p.Occasional = r.isOccasional()
 	if r.past != nil {

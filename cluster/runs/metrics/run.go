@@ -265,9 +265,6 @@ func (r *Run) store(s *source) error {
 		k.Checksum = r.columns[k.Column].checksum
 	}
 	s.publish()
-	if s.File == outputFile {
-		s.Former = s.reader.Told().Former
-	}
 	s.Passes = s.finder.passes(s.Keys)
 	if s.mlflow != nil {
 		for _, x := range s.mlflow.Repeated() {

@@ -68,10 +68,8 @@ type source struct {
 	Purge *float64 `json:"purge,omitempty"`
 	// Replaced is set once an inherited file was seen with fewer rows than it came with. All its
 	// rows are then the attempt's, even if they turn out the same.
-	Replaced bool `json:"replaced,omitempty"`
-	// Former lists the series that earlier releases named differently.
-	Former []formats.FormerName `json:"former,omitempty"`
-	Passes []Pass               `json:"passes,omitempty"`
+	Replaced bool   `json:"replaced,omitempty"`
+	Passes   []Pass `json:"passes,omitempty"`
 	// Repeats and Seeds are as in formats.Findings.
 	Repeats bool      `json:"repeats,omitempty"`
 	Seeds   []float64 `json:"seeds,omitempty"`

@@ -29,7 +29,6 @@ import time
 from pathlib import Path
 from typing import Any
 
-import releasedmetrics
 import releasedresults
 import releasedruns
 import releasedtrainings
@@ -280,17 +279,6 @@ def pack(archive: Path, directory: Path = DATA, name: str = "data") -> None:
         tar.add(directory, name, filter=keep)
 
 
-def record_metric_names(out: Path) -> None:
-    """Uses a new cluster, so that the many runs stay out of the other fixtures."""
-    node = start_node()
-    write_json(out / "metricnames.json", releasedmetrics.record_names())
-    pack(out / "metrics.tar.gz", releasedmetrics.INPUTS, "metrics")
-    node.send_signal(signal.SIGTERM)
-    node.wait()
-    shutil.rmtree(DATA)
-    DATA.mkdir()
-
-
 def record_data(node: subprocess.Popen[bytes], version: int, routes: list[str], out: Path) -> None:
     """Records the node's responses and a backup, stops it, and packs its data directory."""
     holds = responses(routes)
@@ -331,8 +319,6 @@ def age() -> None:
 
 
 def generate(version: int, out: Path) -> None:
-    if version == 18:  # the only release whose metric names are checked
-        record_metric_names(out)
     node = start_node()
     history_of_version_1()
     routes: list[str] = []

@@ -19,7 +19,7 @@ const maxNamedPath = 500
 
 // noteMissingValues records the evaluations that an interruption has cost.
 func (c *Charts) noteMissingValues(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened) {
-	if a.Node != c.Self || v.Version() < fsm.Version18 || !mayContinue(a) {
+	if a.Node != c.Self || !mayContinue(a) {
 		return
 	}
 	h, _ := o.run.History() // it names no gap after an error
@@ -50,7 +50,7 @@ func (c *Charts) noteBackups(ctx context.Context, a *fsm.Attempt, x *observation
 // its history is that of an earlier attempt. Programs do so that forget their best score when they
 // resume.
 func (c *Charts) noteReplacedBest(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened, r *fsm.Results) {
-	if r == nil || len(r.Rows) == 0 || a.Node != c.Self || continued(v, a) == nil || v.Version() < fsm.Version18 {
+	if r == nil || len(r.Rows) == 0 || a.Node != c.Self || continued(v, a) == nil {
 		return
 	}
 	row := curves.Expand(&r.Rows[0], r.Metrics)

@@ -3,7 +3,6 @@
 package results
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -234,8 +233,9 @@ func (c *Charts) Metrics(ctx context.Context, q curves.MetricsRequest) (curves.C
 
 // remote asks the machine that ran the attempt.
 func (c *Charts) remote(ctx context.Context, q curves.MetricsRequest) (curves.Curves, error) {
-	query := url.Values{"token": {q.Attempt.Token.String()}, "key": q.Keys, "points": {strconv.Itoa(q.Points)}, "notes": {"true"},
+	query := url.Values{"token": {q.Attempt.Token.String()}, "key": q.Keys, "points": {strconv.Itoa(q.Points)},
 		"from": {formatStep(q.From)}, "to": {formatStep(q.To)}, "smoothing": {formatStep(q.Smoothing)}, "system": {strconv.FormatBool(q.System)}}
+	query.Set("notes", "true") // without it, release 23094862 answers in another format
 	query.Set("whole", strconv.FormatBool(q.History))
 	query.Set("peaks", strconv.FormatBool(q.Peaks))
 	query.Set("training", strconv.Itoa(q.Training))
@@ -253,22 +253,8 @@ func (c *Charts) remote(ctx context.Context, q curves.MetricsRequest) (curves.Cu
 	if resp.Header.Get("X-Missing") != "" {
 		return curves.Curves{}, fmt.Errorf("the run's files are no longer on its node: %w", fs.ErrNotExist)
 	}
-	if (q.Offset != nil || len(q.Rows) > 0) && resp.Header.Get(rowsHeader) == "" {
-		return curves.Curves{}, fmt.Errorf("request metrics from node %s: its version serves no rows: %w", q.Attempt.Node, errors.ErrUnsupported)
-	}
-	if ((q.History && q.Attempt.Number > 1) || q.Peaks) && resp.Header.Get(historyHeader) == "" {
-		return curves.Curves{}, fmt.Errorf("request metrics from node %s: its version serves no history: %w", q.Attempt.Node, errors.ErrUnsupported)
-	}
 	var got curves.Curves
-	body := bufio.NewReader(resp.Body)
-	if first, err := body.Peek(1); err == nil && first[0] == '[' { // an older node sends only the series, and all of them
-		err = json.NewDecoder(body).Decode(&got.Series)
-		if err != nil {
-			return got, fmt.Errorf("request metrics from node %s: %w", q.Attempt.Node, err)
-		}
-		return got, nil
-	}
-	if err := json.NewDecoder(body).Decode(&got); err != nil {
+	if err := json.NewDecoder(resp.Body).Decode(&got); err != nil {
 		return got, fmt.Errorf("request metrics from node %s: %w", q.Attempt.Node, err)
 	}
 	return got, nil
@@ -345,8 +331,9 @@ func (c *Charts) serveMetrics(w http.ResponseWriter, r *http.Request) {
 	points, err1 := strconv.Atoi(query.Get("points"))
 	from, err2 := strconv.ParseFloat(query.Get("from"), 64)
 	to, err3 := strconv.ParseFloat(query.Get("to"), 64)
-	smoothing, err4 := strconv.ParseFloat(cmp.Or(query.Get("smoothing"), "0"), 64) // an older node omits it
-	if err := errors.Join(err, err1, err2, err3, err4); err != nil {
+	smoothing, err4 := strconv.ParseFloat(query.Get("smoothing"), 64)
+	training, err5 := strconv.Atoi(query.Get("training"))
+	if err := errors.Join(err, err1, err2, err3, err4, err5); err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
@@ -358,11 +345,7 @@ func (c *Charts) serveMetrics(w http.ResponseWriter, r *http.Request) {
 	q := curves.MetricsRequest{Attempt: a, Keys: query["key"], Points: min(points, metrics.MaxBuckets), From: from, To: to, Smoothing: smoothing, System: query.Get("system") == "true"}
 	q.History = query.Get("whole") == "true"
 	q.Peaks = query.Get("peaks") == "true"
-	q.Training, _ = strconv.Atoi(query.Get("training")) // an older node selects none
-	if query.Has("before") {                            // an older node joins attempts itself, and then reads their files instead
-		http.Error(w, "this node does not truncate series", http.StatusNotImplemented)
-		return
-	}
+	q.Training = training
 	if offset, err := strconv.ParseInt(query.Get("offset"), 10, 64); err == nil {
 		q.Offset = new(max(offset, 0))
 	}
@@ -370,27 +353,19 @@ func (c *Charts) serveMetrics(w http.ResponseWriter, r *http.Request) {
 		goal, metric, _ := strings.Cut(row, ":")
 		q.Rows = append(q.Rows, curves.Goal{Metric: metric, Goal: fsm.Goal(goal)})
 	}
-	w.Header().Set(rowsHeader, "true")
-	w.Header().Set(historyHeader, "true")
+	// Release 23094862 discards an answer without these.
+	w.Header().Set("X-Rows", "true")
+	w.Header().Set("X-History", "true")
 	list, err := c.local(r.Context(), q)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		w.Header().Set("X-Missing", "true")
 	case err != nil:
 		http.Error(w, err.Error(), http.StatusInternalServerError)
-	case query.Get("notes") == "":
-		peer.Respond(w, list.Series) // for an older node
 	default:
 		peer.Respond(w, list)
 	}
 }
-
-// rowsHeader marks the response of a node that understands the parameters row and offset. An older
-// node ignores them, so its files are read instead.
-const rowsHeader = "X-Rows"
-
-// historyHeader is the same for the parameters whole and peaks.
-const historyHeader = "X-History"
 
 // errAway means that a machine was not asked, because it is known to be unreachable.
 var errAway = errors.New("node is unreachable")

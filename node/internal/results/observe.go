@@ -68,7 +68,7 @@ func (x *observation) fraction() (float64, bool) {
 // observe commits what is new about an attempt of this machine: whether it has resumed, and where
 // else it writes. final is set after its exit.
 func (c *Charts) observe(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened, final bool) {
-	if a.Node != c.Self || v.Version() < fsm.Version17 {
+	if a.Node != c.Self {
 		return
 	}
 	x := &o.observation
@@ -80,14 +80,14 @@ func (c *Charts) observe(ctx context.Context, v fsm.View, a *fsm.Attempt, o *ope
 		found = x.facts.Judge(a, o.compare(a, plannedEpochs(v, a)))
 	}
 	if final || time.Now().After(x.retryAt) {
-		if continued(v, a) != nil && v.Version() >= fsm.Version19 {
+		if continued(v, a) != nil {
 			c.commitTakeover(ctx, a, x, c.takeoverOf(ctx, a, o, x.facts.Takeover(final), cmp.Or(a.Verdict, found.Verdict)))
 		}
 		if found.Verdict != "" && a.Verdict == "" {
 			c.commitOnce(ctx, x, &fsm.ReportResume{Token: a.Token, Node: c.Self, Verdict: found.Verdict, Evidence: found.Evidence})
 		}
 		seen := &fsm.Observe{Token: a.Token, Node: c.Self, Rejected: found.Rejected, Caveat: found.Caveat, Outside: x.outside(v, a, final)}
-		if v.Version() >= fsm.Version18 && (!seen.Rejected.IsZero() || !seen.Caveat.IsZero() || len(seen.Outside) > 0) {
+		if !seen.Rejected.IsZero() || !seen.Caveat.IsZero() || len(seen.Outside) > 0 {
 			c.commitOnce(ctx, x, seen)
 		}
 		if logs := o.reader.Last().Logs; len(logs) > 0 && !slices.Equal(logs, x.logs) {
@@ -95,12 +95,12 @@ func (c *Charts) observe(ctx context.Context, v fsm.View, a *fsm.Attempt, o *ope
 				x.logs = logs
 			}
 		}
-		if name := x.facts.Framework(); name != "" && a.Framework == "" && v.Version() >= fsm.Version19 {
+		if name := x.facts.Framework(); name != "" && a.Framework == "" {
 			c.commitOnce(ctx, x, &fsm.Observe{Token: a.Token, Node: c.Self, Framework: name})
 		}
 		c.noteBackups(ctx, a, x, final)
 		c.commitReceived(ctx, v, a, x)
-		c.commitOutlook(ctx, v, a, x, final)
+		c.commitOutlook(ctx, a, x, final)
 	}
 }
 

@@ -15,8 +15,8 @@ const outlookEvery = 30 * time.Second
 
 // commitOutlook records what an interruption of a running attempt would do, if that has changed.
 // The caller holds x.mu.
-func (c *Charts) commitOutlook(ctx context.Context, v fsm.View, a *fsm.Attempt, x *observation, final bool) {
-	if final || v.Version() < fsm.Version19 || !outlookDue(time.Since(a.StartedAt)) {
+func (c *Charts) commitOutlook(ctx context.Context, a *fsm.Attempt, x *observation, final bool) {
+	if final || !outlookDue(time.Since(a.StartedAt)) {
 		return
 	}
 	outlook := resume.Foresee(&x.facts, a.Outlook, func() []runs.File { return c.savedFiles(ctx, a) })

@@ -21,7 +21,7 @@ func (c *Charts) commitReceived(ctx context.Context, v fsm.View, a *fsm.Attempt,
 	resumes := a.Addition != nil && len(a.Addition.Args) > 0
 	isKnown := e.Received != "" && !a.Previous.IsZero()
 	repeatsKnown := resumes && isKnown
-	if v.Version() < fsm.Version18 || s.NeedsKit() || s.Interactive || repeatsKnown {
+	if s.NeedsKit() || s.Interactive || repeatsKnown {
 		return
 	}
 	got := x.facts.Received()

@@ -85,11 +85,6 @@ func (c *Charts) reindexOf(ctx context.Context, node string) (api.Reindexed, err
 			continue
 		}
 		got := c.results(ctx, v, a, o, c.progressNow(ctx, v, a, o))
-		all, _ := seriesOf(o.run) // results has logged the error
-		for _, r := range keepNames(got, e.Results, all, v.Version()) {
-			r.Project = e.Project
-			found.Renamed = api.AddRename(found.Renamed, r)
-		}
 		if got == nil || sameButTail(got, e.Results) {
 			continue
 		}

@@ -142,8 +142,6 @@ func (c *Charts) reread(ctx context.Context, v fsm.View, e *fsm.Experiment, a *f
 	r := e.Results
 	if err == nil {
 		r = c.results(ctx, v, a, o, c.progressNow(ctx, v, a, o))
-		all, _ := seriesOf(o.run) // results has logged the error
-		keepNames(r, e.Results, all, v.Version())
 	} else if !isGone(err) {
 		return fsm.Results{}, fmt.Errorf("read the output again: %w", err)
 	}

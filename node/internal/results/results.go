@@ -5,7 +5,6 @@ import (
 	"context"
 	"log/slog"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/runs/metrics"
@@ -53,18 +52,14 @@ func (c *Charts) Final(ctx context.Context, token fsm.Token, class fsm.Class) *f
 	v = c.Member.State().View()
 	a = cmp.Or(v.Attempt(token), a)
 	r := c.results(ctx, v, ended(), o, at)
-	if r == nil && !timely && v.Version() >= fsm.Version19 {
+	if r == nil && !timely {
 		r = new(fsm.Results) // its values may only be unread
 	}
 	if r != nil && !timely {
-		r.Rules = strings.TrimPrefix(r.Rules, fsm.RulesTag(rulesOf(v, a))) // FollowRules reads the rest
-		// Even without rules, the rest may show further trainings.
-		if v.Version() >= fsm.Version19 {
-			r.Rules = fsm.Unread
-			c.unread.Store(&token)
-			if !slices.ContainsFunc(r.Trainings, func(t fsm.Training) bool { return t.State.Unfinished() }) {
-				r.Warning = r.Caveat // the values that seem to be missing have only not been read
-			}
+		r.Rules = fsm.Unread // FollowRules reads the rest, which may also show further trainings
+		c.unread.Store(&token)
+		if !slices.ContainsFunc(r.Trainings, func(t fsm.Training) bool { return t.State.Unfinished() }) {
+			r.Warning = r.Caveat // the values that seem to be missing have only not been read
 		}
 	}
 	if !r.HasSeveral() {
@@ -101,10 +96,10 @@ func (c *Charts) results(ctx context.Context, v fsm.View, a *fsm.Attempt, o *ope
 	if ctx.Err() == nil { // otherwise FollowRules reads the rest of the output
 		r.Rules = fsm.RulesTag(rules)
 	}
-	if incomplete != nil && !isGone(incomplete) && v.Version() >= fsm.Version18 {
+	if incomplete != nil && !isGone(incomplete) {
 		r.Rules += fsm.FromCopies // FollowRules reads the earlier attempts when it can
 	}
-	r.Incomplete = isGone(incomplete) && mayContinue(a) && v.Version() >= fsm.Version19
+	r.Incomplete = isGone(incomplete) && mayContinue(a)
 	if incomplete != nil && e != nil && e.Earlier != nil && mayContinue(a) && !r.HasSeveral() && !e.Earlier.HasSeveral() {
 		recall(r, e.Earlier)
 	}
@@ -117,16 +112,25 @@ func (c *Charts) summarize(ctx context.Context, v fsm.View, a *fsm.Attempt, t *t
 	if err != nil {
 		c.Logger.DebugContext(ctx, "could not read the history of a run", "token", a.Token.String(), "error", err)
 	}
+	names := curves.Keys(all.Series)
 	var goals []curves.Goal
+	former := map[string]string{}
 	if e := v.Experiment(a.Experiment); e != nil {
-		goals = goalsOf(v, e)
+		for _, g := range goalsOf(v, e) {
+			current := currentName(v, v.Batch(e.Batch), g.Metric, names)
+			former[current] = g.Metric
+			goals = append(goals, curves.Goal{Metric: current, Goal: g.Goal})
+		}
 	}
-	r, goals := summary(all.Series, at, v.Version(), append(goals, ruledGoals(rulesOf(v, a), curves.Keys(all.Series))...))
+	r, goals := summary(all.Series, at, append(goals, ruledGoals(rulesOf(v, a), names)...))
+	for _, g := range goals {
+		keepGoalName(r, g.Metric, former[g.Metric])
+	}
 	rows, err := curves.ReadRows(ctx, openRun{training: t}, curves.Everything(a), all.Series, goals)
 	if err != nil { // a missing row is computed on demand
 		c.Logger.DebugContext(ctx, "could not read a result row", "token", a.Token.String(), "error", err)
 	}
-	addRows(r, rows, v.Version())
+	addRows(r, rows)
 	return r
 }
 

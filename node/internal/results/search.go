@@ -134,7 +134,7 @@ func (w *TrialWatcher) score(ctx context.Context, v fsm.View, a *fsm.Attempt) (*
 		}
 		return report, nil
 	}
-	key := curves.Resolve(s.Metric, all)
+	key := curves.Resolve(currentName(v, b, s.Metric, curves.Keys(all)), all)
 	got, err := curves.Joined(ctx, w.Charts, curves.MetricsRequest{Attempt: a, Keys: []string{key}, From: math.Inf(-1), To: math.Inf(1), Points: curves.MaxPoints})
 	if err != nil || len(got.Series) == 0 {
 		return nil, err
@@ -172,7 +172,10 @@ func settled(v fsm.View, b *fsm.Batch, all []api.MetricSeries, at printed.Progre
 		counts[all[i].Key] = all[i].Count - all[i].Gaps
 	}
 	if s.Metric == "" && farEnough {
-		r := v.PickObjective(b, unabridged(all))
+		results := unabridged(all)
+		goal := v.Scoring(v.Scope(b.Spec.ProjectName(), b.User)).Metric
+		keepGoalName(results, currentName(v, b, goal, names), goal)
+		r := v.PickObjective(b, results)
 		// A score that has not changed yet may be slow to start, and an evaluation may come only
 		// after the training.
 		final := !r.Guessed || (r.Skipped == "" && metricname.SplitOf(r.Metric, names).HeldOut())
@@ -182,7 +185,7 @@ func settled(v fsm.View, b *fsm.Batch, all []api.MetricSeries, at printed.Progre
 			s.Goal = r.Goal
 		}
 	}
-	values := counts[curves.Resolve(s.Metric, all)]
+	values := counts[curves.Resolve(currentName(v, b, s.Metric, names), all)]
 	if s.Stop != "" && s.FirstCheck == 0 && farEnough && values > 0 {
 		inAll := float64(values)
 		switch {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/runs/metrics/printed"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/internal/fixture"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -29,6 +30,22 @@ func TestSearchWaitsForAValidationMetric(t *testing.T) {
 		if s.Metric != c.want {
 			t.Errorf("%s: the search uses %q, want %q", name, s.Metric, c.want)
 		}
+	}
+}
+
+// While a goal is a former name, new trials must rank by the same metric as the earlier ones.
+func TestFormerGoalFindsItsMetricUntilItIsMigrated(t *testing.T) {
+	f := fixture.EmptyReplica(t)
+	f.Must(&fsm.Found{Version: fsm.Version19, Cluster: "c", Name: "lab", Node: fixture.Machine(fixture.NodeA, "a")})
+	f.Must(&fsm.SetProject{Name: "p", Metric: new("acc"), Goal: new(fsm.Max)})
+	f.Must(&fsm.Import{
+		Node: fixture.NodeA, Origin: "o", Spec: fsm.Spec{Project: "p"}, StartedAt: simulationStart, EndedAt: simulationStart, Class: fsm.ClassCompleted,
+		Results: &fsm.Results{Metrics: []fsm.Metric{{Name: "top1_acc", Former: []string{"acc"}}}},
+	})
+	all := []api.MetricSeries{{Key: "top1_acc", Count: 4}, {Key: "val_f1", Count: 3}}
+	b := &fsm.Batch{Spec: fsm.Spec{Project: "p", Search: &fsm.Search{}}}
+	if s, values := settled(f.View(), b, all, printed.Progress{}, true); s.Metric != "acc" || values != 4 {
+		t.Errorf("the search uses %q, with %d values", s.Metric, values)
 	}
 }
 

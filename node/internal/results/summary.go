@@ -32,9 +32,29 @@ func goalsOf(v fsm.View, e *fsm.Experiment) []curves.Goal {
 	return goals
 }
 
+// currentName returns the name that a goal has among the metrics of a run in a batch. It differs
+// only for a former name that has not been migrated.
+func currentName(v fsm.View, b *fsm.Batch, goal string, names []string) string {
+	if goal == "" || slices.Contains(names, goal) {
+		return goal
+	}
+	if current := v.CurrentName(b, goal); slices.Contains(names, current) {
+		return current
+	}
+	return goal
+}
+
+// keepGoalName makes a goal find the metric with its currentName, so that the run is ranked with
+// those that have recorded the goal as a former name.
+func keepGoalName(r *fsm.Results, current, goal string) {
+	if i := slices.Index(r.Names(), current); i >= 0 && goal != "" && goal != current {
+		r.Metrics[i].Former = []string{goal}
+	}
+}
+
 // summary returns what lists show of a run, or nil for nothing. It also returns the goals whose
 // rows are worth storing: the given ones under the run's own names, and the guessed ones.
-func summary(all []api.MetricSeries, at printed.Progress, version int, goals []curves.Goal) (*fsm.Results, []curves.Goal) {
+func summary(all []api.MetricSeries, at printed.Progress, goals []curves.Goal) (*fsm.Results, []curves.Goal) {
 	all = slices.DeleteFunc(slices.Clone(all), func(s api.MetricSeries) bool {
 		unmeasured := s.Diverged == nil && s.Gaps == s.Count
 		return unmeasured || s.Key == "" || len(s.Key) > fsm.MaxMetricName || !utf8.ValidString(s.Key)
@@ -42,7 +62,7 @@ func summary(all []api.MetricSeries, at printed.Progress, version int, goals []c
 	names := curves.Keys(all)
 	var own []curves.Goal
 	var keys []string
-	// The guess by names alone applies if other runs refute a pattern, or the state stores none.
+	// The guess by names alone applies if other runs refute a pattern.
 	guess := fsm.GuessRanking(unabridged(all))
 	byName, direction := metricname.GuessMain(names)
 	guesses := []curves.Goal{{Metric: guess.Metric, Goal: guess.Goal}, {Metric: byName, Goal: fsm.Goal(direction)}}
@@ -70,13 +90,10 @@ func summary(all []api.MetricSeries, at printed.Progress, version int, goals []c
 
 	r := &fsm.Results{Epoch: at.Epoch, Epochs: at.Epochs, Fraction: min(max(at.Fraction, 0), 1)}
 	for _, key := range slices.Compact(keys) {
-		r.Metrics = append(r.Metrics, metricOf(&all[slices.Index(names, key)], all, version))
+		r.Metrics = append(r.Metrics, metricOf(&all[slices.Index(names, key)], all))
 	}
 	if len(r.Metrics) == 0 && r.Epoch == 0 && r.Fraction == 0 {
 		return nil, nil
-	}
-	if version < fsm.Version17 {
-		own = nil
 	}
 	return r, own
 }
@@ -85,7 +102,7 @@ func summary(all []api.MetricSeries, at printed.Progress, version int, goals []c
 func unabridged(all []api.MetricSeries) *fsm.Results {
 	r := new(fsm.Results)
 	for i := range all {
-		r.Metrics = append(r.Metrics, metricOf(&all[i], all, fsm.Newest))
+		r.Metrics = append(r.Metrics, metricOf(&all[i], all))
 	}
 	return r
 }
@@ -105,14 +122,10 @@ func counterpart(metric string, names []string) []string {
 	return nil
 }
 
-// addRows stores rows in r, as far as the state version allows.
-func addRows(r *fsm.Results, rows []*curves.ResultRow, version int) {
+// addRows stores rows in r.
+func addRows(r *fsm.Results, rows []*curves.ResultRow) {
 	for _, row := range rows {
-		stored := row.Compact(r.Metrics)
-		if version < fsm.Version18 {
-			stored.Source = fsm.RowSource{}
-		}
-		r.Rows = append(r.Rows, stored)
+		r.Rows = append(r.Rows, row.Compact(r.Metrics))
 	}
 }
 
@@ -167,22 +180,12 @@ func perBatch(s *api.MetricSeries, all []api.MetricSeries) bool {
 	})
 }
 
-func metricOf(s *api.MetricSeries, all []api.MetricSeries, version int) fsm.Metric {
+func metricOf(s *api.MetricSeries, all []api.MetricSeries) fsm.Metric {
 	if s.Diverged == nil {
-		m := fsm.Metric{Name: s.Key, Last: fsm.Real(s.Last), Min: fsm.Real(s.Least), Max: fsm.Real(s.Most)}
-		m.Former = storable(s.Former, version)
-		if version >= fsm.Version18 {
-			m.Pattern = patternOf(s, all)
-		}
-		return m
+		return fsm.Metric{Name: s.Key, Last: fsm.Real(s.Last), Min: fsm.Real(s.Least), Max: fsm.Real(s.Most), Pattern: patternOf(s, all)}
 	}
 	nan := fsm.Real(math.NaN())
-	m := fsm.Metric{Name: s.Key, Last: nan, Min: nan, Max: nan, Former: storable(s.Former, version)}
-	if version >= fsm.Version3 {
-		m.Diverged = (*float64)(s.Diverged)
-	}
-	m.Unmeasured = version >= fsm.Version17 && math.IsNaN(float64(s.Least))
-	return m
+	return fsm.Metric{Name: s.Key, Last: nan, Min: nan, Max: nan, Diverged: (*float64)(s.Diverged), Unmeasured: math.IsNaN(float64(s.Least))}
 }
 
 // recall adds the extremes that earlier attempts have reported, when their files cannot be read. A
@@ -238,8 +241,8 @@ func SummarizeDir(ctx context.Context, v fsm.View, project string, epochs int, d
 	defer func() { err = errors.Join(err, os.RemoveAll(scratch)) }()
 	_, err = run.Update(ctx, time.Now(), true)
 	all, listErr := seriesOf(run)
-	r, goals := summary(all, reached(run.Series(), epochs), v.Version(), goalsOf(v, &fsm.Experiment{Project: project}))
+	r, goals := summary(all, reached(run.Series(), epochs), goalsOf(v, &fsm.Experiment{Project: project}))
 	rows, rowsErr := curves.ReadRows(ctx, openRun{training: &trainings.Training{Run: run}}, curves.Everything(&fsm.Attempt{Number: 1}), all, goals)
-	addRows(r, rows, v.Version())
+	addRows(r, rows)
 	return r, errors.Join(err, listErr, rowsErr)
 }

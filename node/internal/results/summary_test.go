@@ -25,16 +25,13 @@ func TestSummaryKeepsGoalsAndLosses(t *testing.T) {
 		all = append(all, api.MetricSeries{Key: fmt.Sprint("val_acc_", i), Count: 2})
 	}
 	set := []curves.Goal{{Metric: "Sparsity", Goal: fsm.Max}}
-	r, goals := summary(all, printed.Progress{}, fsm.Version17, set)
+	r, goals := summary(all, printed.Progress{}, set)
 	names := r.Names()
 	if len(names) != fsm.MaxMetrics || !slices.Contains(names, "sparsity") || slices.Contains(names, "val_f1") || r.DivergedLoss() == nil {
 		t.Errorf("stored %q", names)
 	}
 	if len(goals) != 2 || goals[0].Metric != "sparsity" || !slices.Contains(names, goals[1].Metric) {
 		t.Errorf("goals %v", goals)
-	}
-	if _, goals := summary(all, printed.Progress{}, fsm.Version11, set); goals != nil {
-		t.Errorf("an older cluster gets rows for %v", goals)
 	}
 }
 
@@ -46,14 +43,9 @@ func TestStoredMetricsGiveTheSameGuess(t *testing.T) {
 	for i := range 30 {
 		all = append(all, api.MetricSeries{Key: fmt.Sprint("test_acc_", i), Count: 5, Most: 1})
 	}
-	r, _ := summary(all, printed.Progress{}, fsm.Newest, nil)
+	r, _ := summary(all, printed.Progress{}, nil)
 	if got, want := fsm.GuessRanking(r), fsm.GuessRanking(unabridged(all)); got != want || got.Metric != "accuracy" {
 		t.Errorf("the stored metrics give %+v, and all give %+v", got, want)
-	}
-	r, _ = summary(all, printed.Progress{}, fsm.Version17, nil)
-	addRows(r, []*curves.ResultRow{{Source: fsm.RowSource{File: "log.csv"}}}, fsm.Version17)
-	if r.Find("val_iou").Pattern != "" || r.Rows[0].Source.File != "" {
-		t.Errorf("an older cluster gets %+v", r)
 	}
 }
 
@@ -75,7 +67,7 @@ func TestGuessOfPrintedSeries(t *testing.T) {
 		"per batch, and evaluations": {[]api.MetricSeries{series("loss", 90), series("acc", 90), series("mae", 10)}, "mae", false},
 		"more classes than fit":      {classes, "val_loss_0", false},
 	} {
-		r, _ := summary(c.all, printed.Progress{}, fsm.Newest, nil)
+		r, _ := summary(c.all, printed.Progress{}, nil)
 		if got := fsm.GuessRanking(r); got.Metric != c.metric || got.Fallback != c.fallback {
 			t.Errorf("%s: %+v", name, got)
 		}

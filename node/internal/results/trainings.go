@@ -33,7 +33,7 @@ func (o *opened) trainings() *trainings.Set { return cmp.Or(o.joining.set.Load()
 // read reads what is new in the files of one attempt.
 func (c *Charts) read(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened, complete bool) error {
 	e := v.Experiment(a.Experiment)
-	if e == nil || v.Spec(e).Interactive || v.Version() < fsm.Version19 {
+	if e == nil || v.Spec(e).Interactive {
 		_, err := o.run.Update(ctx, time.Now(), complete)
 		return err
 	}

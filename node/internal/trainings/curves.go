@@ -142,7 +142,6 @@ func (s *Set) Metrics(ctx context.Context, q curves.MetricsRequest) (all curves.
 		for _, series := range got.Series {
 			series.Key = prefix + series.Key
 			series.Training = i + 1
-			series.Former = nil
 			all.Series = append(all.Series, series)
 		}
 	}

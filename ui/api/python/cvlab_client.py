@@ -699,8 +699,6 @@ class Lab:
             if end is not None and time.monotonic() >= end:
                 raise TimeoutError(f"not finished after {timeout} s")
             index = answer.headers.get("X-Cvlab-Index") or ""
-            if not index:  # an older server without long polling
-                time.sleep(1)
 
     def _stream(self, path: str, query: Mapping[str, Any]) -> Iterator[Tuple[str, Dict[str, Any]]]:
         """Yields server-sent events, and reconnects if the connection is lost."""

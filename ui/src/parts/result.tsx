@@ -28,7 +28,7 @@ export function stepOf({ step, epoch }: Result): number | null {
   return inEpochs ? null : step;
 }
 
-/** Returns the names of a run's metrics, without those that earlier releases gave them. */
+/** Returns the names of a run's metrics, without those that belong to one of several trainings. */
 export const metricNames = (e: Pick<Experiment, "metrics">): string[] => Object.keys(e.metrics).filter((name) => !e.metrics[name]!.alias_of);
 
 /** The run's goal metric or, if it has none, any metric that is not a counter. */

@@ -50,8 +50,6 @@ type Findings struct {
 	// OnlyEvaluates is set if an output has results, and mentions an epoch without training.
 	OnlyEvaluates bool
 	Strides       Strides
-	// Former lists the series that earlier releases named differently. It only grows.
-	Former []FormerName
 }
 
 // lineReader is the common part of the readers for line-based files.
@@ -144,18 +142,3 @@ func identifies(name string) bool {
 		slices.ContainsFunc([]string{"_id", "_idx", "_index", "_path", "_name", "_file"}, func(end string) bool { return strings.HasSuffix(name, end) }) ||
 		slices.ContainsFunc([]string{"image_", "img_", "file_"}, func(begin string) bool { return strings.HasPrefix(name, begin) })
 }
-
-// FormerName says that an earlier release gave the values of a printed series another name.
-type FormerName struct {
-	Name    string  `json:"name"`
-	Key     string  `json:"key"` // of the series
-	Release Release `json:"release"`
-}
-
-// Release identifies a release whose names of printed values have changed since.
-type Release string
-
-const (
-	Release636ba69a Release = "636ba69a"
-	ReleaseE41a3922 Release = "e41a3922"
-)

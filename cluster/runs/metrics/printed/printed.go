@@ -48,7 +48,6 @@ type printedReader struct {
 	words      lexicon
 	table      printedTable
 	evaluation evaluation
-	former     formerReaders
 }
 
 func newPrintedReader() *printedReader {
@@ -126,7 +125,7 @@ func (r *printedReader) Flush(sink formats.Sink) { r.finish(sink) }
 
 // Told implements reader.
 func (r *printedReader) Told() formats.Findings {
-	t := formats.Findings{Rows: r.norm.Rows, Dropped: r.norm.Keys.Dropped, FromZero: r.fromZero, Former: r.former.names}
+	t := formats.Findings{Rows: r.norm.Rows, Dropped: r.norm.Keys.Dropped, FromZero: r.fromZero}
 	t.Forms, t.Mistaken = r.forms.found()
 	t.Placed = r.placed || r.announced
 	t.Strides = r.strides
@@ -350,11 +349,8 @@ func (r *printedReader) record(l *printedLine, at float64, own bool, sink format
 			n.Keys.Dropped++
 			continue
 		}
-		if !n.Keys.Known[key] {
-			r.former.note(l, v, key, own)
-			if !r.strides.Begun() && formats.HeldOut(formats.SplitIn(key)) {
-				r.strides.Evaluated = true
-			}
+		if !n.Keys.Known[key] && !r.strides.Begun() && formats.HeldOut(formats.SplitIn(key)) {
+			r.strides.Evaluated = true
 		}
 		if own {
 			r.running[key] = true

@@ -36,8 +36,6 @@ type printedValue struct {
 	// it.
 	label string
 	weak  bool
-	// from and to are the offsets of the text after the name, which holds the number.
-	from, to int
 }
 
 // has reports whether any value satisfies f.
@@ -241,8 +239,6 @@ func (s *lineScanner) value(w *word, rest []byte) int {
 	v.value, _ = formats.ParseValue(bytes.ReplaceAll(number, []byte(","), nil), false)
 	v.average = v.value
 	v.places = decimalPlaces(number)
-	v.from = len(s.text) - len(rest)
-	v.to = len(s.text) - len(after)
 	if m[5] != nil {
 		v.average, _ = formats.ParseValue(m[5], false)
 		v.places = decimalPlaces(m[5])

@@ -86,7 +86,7 @@ func (s *Handler) writeRun(out *tar.Writer, control *http.ResponseController, r 
 	if len(x.missing) > 0 {
 		x.writeText(api.ExportProblems, strings.Join(x.missing, "\n")+"\n")
 	}
-	if x.wants("files") { // released clients omit the files, and expect no directory
+	if x.wants("files") { // a client that omits the files expects no directory
 		x.write(&tar.Header{Typeflag: tar.TypeDir, Mode: 0o700}, strings.NewReader(""))
 	}
 	return x.err

@@ -215,7 +215,7 @@ func (p *page) chart(ctx context.Context, b *block, shown []*fsm.Experiment) {
 		b.Metrics = appendNew(b.Metrics, fullNames(shown, name)...)
 	}
 	if len(b.metrics) == 0 {
-		b.Metrics = mainMetrics(p.metricNames(ctx, shown), analysis.Current(shown, b.Ranking), 2)
+		b.Metrics = mainMetrics(p.metricNames(ctx, shown), b.Ranking, 2)
 	}
 	b.Metrics = b.Metrics[:min(len(b.Metrics), maxMetrics)]
 	p.color(b)

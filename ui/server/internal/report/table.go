@@ -125,7 +125,7 @@ func (p *page) table(ctx context.Context, b *block, shown []*fsm.Experiment) []m
 // addUsual adds the main metrics and the settings that differ between the experiments.
 func (t *runTable) addUsual() {
 	const mostMetrics, mostSettings = 3, 5
-	for _, name := range mainMetrics(slices.Sorted(maps.Keys(analysis.Reported(t.runs))), analysis.Current(t.runs, t.block.Ranking), mostMetrics) {
+	for _, name := range mainMetrics(slices.Sorted(maps.Keys(analysis.Reported(t.runs))), t.block.Ranking, mostMetrics) {
 		t.addMetrics(name)
 	}
 	var keys []string

@@ -11,7 +11,6 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/metricname"
-	"github.com/deveronica/cvlab/ui/analysis"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/curves"
 	"github.com/deveronica/cvlab/ui/present"
@@ -95,12 +94,12 @@ func describeMetrics(t *api.ResultTable, runs []*fsm.Experiment, resolve []strin
 	names := slices.Collect(maps.Keys(t.Goals))
 	maps.DeleteFunc(t.Goals, func(_, goal string) bool { return goal == "" })
 	if t.Ranking != nil {
-		if name := metricname.Match(analysis.CurrentName(runs, t.Ranking.Metric), names); name != "" {
+		if name := metricname.Match(t.Ranking.Metric, names); name != "" {
 			t.Goals[name] = t.Ranking.Goal
 		}
 	}
 	for _, asked := range resolve {
-		if name := metricname.Match(analysis.CurrentName(runs, asked), names); name != "" {
+		if name := metricname.Match(asked, names); name != "" {
 			t.Resolved[asked] = name
 		}
 	}

@@ -9,7 +9,6 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/metricname"
-	"github.com/deveronica/cvlab/ui/analysis"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/present"
 )
@@ -22,7 +21,7 @@ type Column struct {
 }
 
 // Matching returns the names of the runs' metrics that name refers to. name may be the last part of
-// several names, or a name from an earlier release.
+// several names.
 func Matching(runs []*fsm.Experiment, name string) []string {
 	var names []string
 	var previous []fsm.Metric
@@ -36,7 +35,7 @@ func Matching(runs []*fsm.Experiment, name string) []string {
 		if found == nil {
 			continue
 		}
-		exact := strings.EqualFold(found.Name, name) || e.Results.Renamed(name) != nil
+		exact := strings.EqualFold(found.Name, name)
 		ending := "/" + strings.ToLower(name)
 		for _, m := range e.Results.Metrics {
 			sibling := !exact && strings.HasSuffix(strings.ToLower(m.Name), ending)
@@ -68,7 +67,6 @@ func Columns(runs []*fsm.Experiment, name, at string, r *api.Ranking) []Column {
 	} else {
 		names = Matching(runs, metric)
 	}
-	r = analysis.Current(runs, r)
 	var columns []Column
 	for _, same := range synonyms(runs, names) {
 		c := Column{names: same, TableColumn: api.TableColumn{Name: same[0], Metric: same[0], Goal: cmp.Or(goal, Direction(same[0], r)), At: cmp.Or(own, at)}}
@@ -125,7 +123,7 @@ func Complete(ctx context.Context, source Source, p *present.Presenter, runs []*
 			if slices.Contains(stored, s.Key) {
 				continue
 			}
-			m := fsm.Metric{Name: s.Key, Former: s.Former, Last: fsm.Real(s.Last), Min: fsm.Real(s.Least), Max: fsm.Real(s.Most)}
+			m := fsm.Metric{Name: s.Key, Last: fsm.Real(s.Last), Min: fsm.Real(s.Least), Max: fsm.Real(s.Most)}
 			results.Metrics = append(results.Metrics, m)
 		}
 		if len(results.Metrics) > len(stored) {

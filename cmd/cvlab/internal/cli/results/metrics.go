@@ -116,7 +116,7 @@ func showMetrics(ios *term.IO, id uint64, m api.Metrics, keys []string, asCSV bo
 	for _, k := range keys {
 		isNamed := func(s api.MetricSeries) bool {
 			_, own, _ := strings.Cut(s.Key, "/")
-			return s.Key == k || (s.Training > 0 && metricname.Match(k, append(s.Former, own)) != "")
+			return s.Key == k || (s.Training > 0 && metricname.Match(k, []string{own}) != "")
 		}
 		if !slices.ContainsFunc(m.Series, isNamed) {
 			return fmt.Errorf("run %d has no metric %q\nList its metrics with: cvlab metrics %d", id, k, id)
