@@ -43,11 +43,6 @@ import (
 //	export.tar.*      an export of its projects
 //	messages.txt      the codes of its messages
 //
-// Only state version 18 has:
-//
-//	metrics.tar.*     the output and files of runs, in every format that has metrics
-//	metricnames.json  the metrics that it read from those
-//
 // From state version 19 on, aged.tar.* has data.tar.*, state.backup and holds.json of the same node
 // at a later time, when it had a Raft snapshot and log entries after that.
 const releasedFixtures = "testdata/released"

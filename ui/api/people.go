@@ -303,8 +303,6 @@ type Reindexed struct {
 	// Series are the metrics found in them; Changed how many runs have other results now than the lists had.
 	Series  int `json:"series"`
 	Changed int `json:"changed"`
-	// Renamed lists the metric names that those runs no longer have.
-	Renamed []Rename `json:"renamed,omitempty"`
 	// Missing are ended runs whose files are gone, Strangers directories of runs that the state does not know.
 	Missing   int `json:"missing"`
 	Strangers int `json:"strangers"`
@@ -365,4 +363,6 @@ type ProjectPatch struct {
 // ReindexAnswer is the answer of a reindex.
 type ReindexAnswer struct {
 	Nodes []Reindexed `json:"nodes"`
+	// Warnings name the goals, searches, saved views and reports that are left without a metric.
+	Warnings []Problem `json:"warnings,omitempty"`
 }

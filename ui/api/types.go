@@ -68,7 +68,7 @@ type Experiment struct {
 	// Order is by what those that wait are sorted within their priority, the smallest first. It changes only with Index.
 	Order int64 `json:"order"`
 	// Metrics are the last and extreme values of up to MaxResults series, by name; empty when nothing was reported yet.
-	// It also has their former names, marked by AliasOf.
+	// It also has those of single trainings, marked by AliasOf.
 	Metrics map[string]Value `json:"metrics"`
 	// Result holds all metrics at the step where the goal is best. It is null if the run has no goal
 	// or no value for it.
@@ -154,9 +154,7 @@ type Value struct {
 	Diverged *Number `json:"diverged,omitempty"`
 	// Split is train, validation or test. It is omitted if the names of the run's metrics imply none.
 	Split string `json:"split,omitempty"`
-	// AliasOf is set if the key is a name from an earlier release. It is the metric's current name,
-	// under which the run has the same values. It is the key itself for a metric that now belongs to
-	// one of several trainings.
+	// AliasOf is set, to the key itself, for a metric that belongs to one of several trainings.
 	AliasOf string `json:"alias_of,omitempty"`
 }
 

@@ -211,7 +211,7 @@ func (s *Presenter) compares(e *fsm.Experiment, t term) bool {
 	}
 	// A filter, unlike a goal, matches if any of the metrics that end in the name does.
 	named := e.Results.Named(name)
-	if len(named) == 0 || e.Results.Renamed(name) != nil {
+	if len(named) == 0 {
 		named = []*fsm.Metric{e.Results.Find(name)}
 	}
 	return slices.ContainsFunc(named, func(m *fsm.Metric) bool {

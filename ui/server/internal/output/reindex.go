@@ -30,14 +30,13 @@ func (s *Metrics) Reindex(w http.ResponseWriter, r *http.Request) error {
 		return nil // the reader is gone
 	}
 	out := api.ReindexAnswer{Nodes: []api.Reindexed{}}
-	visible := s.View(r)
+	before := s.View(r)
 	var mu sync.Mutex
 	var g sync.WaitGroup
 	for id, name := range makers(s.Cluster.State().View()) {
 		g.Go(func() {
 			got, err := s.Charts.Reindex(r.Context(), id)
 			got.Node, got.Name = id, name
-			got.Renamed = slices.DeleteFunc(got.Renamed, func(x api.Rename) bool { return visible.HidesProject(x.Project) })
 			if err != nil {
 				why := message.New("api.reindex_no_answer")
 				if got.Away {
@@ -52,6 +51,10 @@ func (s *Metrics) Reindex(w http.ResponseWriter, r *http.Request) error {
 		})
 	}
 	g.Wait()
+	if err := s.Cluster.Barrier(r.Context()); err != nil { // other nodes have committed the results
+		s.Log.WarnContext(r.Context(), "the warnings of a reindex may be incomplete", "error", err)
+	}
+	out.Warnings = lostMetrics(before, s.View(r))
 	slices.SortFunc(out.Nodes, func(a, b api.Reindexed) int { return strings.Compare(a.Name, b.Name) })
 	_ = json.NewEncoder(w).Encode(out) // the reader may be gone
 	return nil

@@ -8,19 +8,25 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/metricname"
-	"github.com/deveronica/cvlab/ui/analysis"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
 // maxNearest is the number of metrics that a warning about an unknown goal suggests.
 const maxNearest = 5
 
-// goalWarnings returns a warning if a project's goal is set but none of its runs has that metric.
+// goalWarnings returns a warning if a project's goal is set but none of its runs has that metric,
+// or if it is a former name that could not be migrated.
 func goalWarnings(p *api.Project, runs []*fsm.Experiment) []api.Problem {
 	if p.Metric == "" || p.Rereading > 0 || p.Counts[fsm.Pending] == p.Experiments {
 		return nil
 	}
-	if metricname.Match(analysis.CurrentName(runs, p.Metric), p.Metrics) != "" {
+	for _, e := range runs {
+		if m := e.Results.Renamed(p.Metric); m != nil && metricname.Match(p.Metric, e.Results.Names()) != m.Name {
+			why := message.New("rules.former_goal", "project", p.Name, "metric", p.Metric, "name", m.Name)
+			return []api.Problem{api.NewProblem("", why, message.New("rules.reindex_and_set", "project", p.Name, "name", m.Name, "goal", p.Goal))}
+		}
+	}
+	if metricname.Match(p.Metric, p.Metrics) != "" {
 		return nil
 	}
 	hint := message.New("rules.add_rule", "metric", p.Metric)

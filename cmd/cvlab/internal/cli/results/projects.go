@@ -270,27 +270,16 @@ func filesOfProject(x api.Project) string {
 
 func printReindexed(ios *term.IO, found api.ReindexAnswer) error {
 	t := term.NewTable(ios.Stdout, ios.Text("cli.column_machine"), "RUNS", "SERIES", "CHANGED", "MISSING FILES", "UNKNOWN RUNS", "ERROR")
-	var renamed []api.Rename
 	for _, n := range found.Nodes {
 		if n.Away {
 			n.Error = cmp.Or(n.Error, "offline; its runs were read from copies")
 		}
 		t.Row(n.Name, fmt.Sprint(n.Runs), fmt.Sprint(n.Series), fmt.Sprint(n.Changed), fmt.Sprint(n.Missing), fmt.Sprint(n.Strangers), cmp.Or(n.Error, "-"))
-		for _, r := range n.Renamed {
-			renamed = api.AddRename(renamed, r)
-		}
 	}
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	for _, r := range renamed {
-		change := fmt.Sprintf("%s → %s", r.From, r.To)
-		if r.To == "" {
-			change = r.From + " is no longer read"
-		}
-		line := fmt.Sprintf("%s (%s in project %s)", change, term.Count(r.Runs, "run"), r.Project)
-		fmt.Fprintln(display.Aside(ios), term.Plain(line))
-	}
+	display.PrintWarnings(ios, found.Warnings)
 	return nil
 }
 
