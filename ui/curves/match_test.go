@@ -20,7 +20,7 @@ func runWith(t *testing.T, name, content string) *metrics.Run {
 	if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	run, err := metrics.Open(metrics.Dir(dir), filepath.Join(t.TempDir(), "cache"))
+	run, err := metrics.Open(metrics.Dir(dir), filepath.Join(t.TempDir(), "cache"), nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -124,7 +124,7 @@ func writeBig(tb testing.TB, path string, scale float64, write func(*bufio.Write
 // readBig reads a run and returns the peak memory use in MB.
 func readBig(tb testing.TB, dir string) float64 {
 	tb.Helper()
-	r, err := Open(Dir(dir), tb.TempDir())
+	r, err := Open(Dir(dir), tb.TempDir(), nil)
 	if err != nil {
 		tb.Fatal(err)
 	}

@@ -43,7 +43,7 @@ func TestWhatIsLeftOutIsSaid(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			r, err := Open(Dir(dir), t.TempDir())
+			r, err := Open(Dir(dir), t.TempDir(), nil)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -20,6 +20,9 @@ type Dated interface {
 	Began() time.Time
 }
 
+// SQLite opens MLflow's databases. It is mlflowdb.Read, or nil if there are none to read.
+type SQLite = mlflow.SQLite
+
 // Limits of MLflow stores.
 const (
 	maxStores      = 16
@@ -155,7 +158,7 @@ func (r *Run) readStore(ctx context.Context, s *source, store *mlflow.Store, com
 			return run == only.Tracked || (only.Tracked == "" && only.Covers(Seconds(at)))
 		}
 	}
-	err = s.mlflow.Read(ctx, r.files.Open, store, complete, func(v mlflow.Value) error {
+	err = s.mlflow.Read(ctx, r.sqlite, r.files.Open, store, complete, func(v mlflow.Value) error {
 		if !s.mlflow.keys.Allows(v.Name) {
 			return nil
 		}

@@ -91,7 +91,7 @@ func (d ruledDir) Rules() []string { return *d.rules }
 func (p *place) openWith(rules *[]string) {
 	p.Helper()
 	var err error
-	if p.run, err = Open(ruledDir{Dir(p.dir), rules}, p.cache); err != nil {
+	if p.run, err = Open(ruledDir{Dir(p.dir), rules}, p.cache, nil); err != nil {
 		p.Fatal(err)
 	}
 }

@@ -21,8 +21,9 @@ import (
 // Run is the metrics of one attempt. Update reads what is new in its files; everything else answers from what was read. It is
 // safe for use by several goroutines.
 type Run struct {
-	files Files
-	cache string // of the columns
+	files  Files
+	cache  string // of the columns
+	sqlite SQLite
 
 	updating sync.Mutex // one Update at a time
 
@@ -54,8 +55,8 @@ type Run struct {
 
 // Open takes up the metrics of an attempt with its columns in cache. Columns that are damaged are
 // made anew by the next Update.
-func Open(files Files, cache string) (*Run, error) {
-	r := &Run{files: files, cache: cache, sources: map[string]*source{}, columns: map[int]*column{}, clocks: map[string]clock{}}
+func Open(files Files, cache string, sqlite SQLite) (*Run, error) {
+	r := &Run{files: files, cache: cache, sqlite: sqlite, sources: map[string]*source{}, columns: map[int]*column{}, clocks: map[string]clock{}}
 	r.timeline = newTimeline()
 	if err := r.load(); err != nil {
 		r.rescueClocks()
@@ -67,6 +68,9 @@ func Open(files Files, cache string) (*Run, error) {
 	r.judgeEpochs()
 	return r, nil
 }
+
+// OpenPart opens another Run on the same files, for a selection of them.
+func (r *Run) OpenPart(cache string) (*Run, error) { return Open(r.files, cache, r.sqlite) }
 
 // Update reads what is new in the attempt's files, and says whether anything was. complete says that the attempt has ended,
 // so that a last line without an end is a line. A file that is written anew each time is read whole, but for at most a tenth

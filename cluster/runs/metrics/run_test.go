@@ -32,7 +32,7 @@ func newPlace(t *testing.T) *place {
 
 func (p *place) open() {
 	p.Helper()
-	run, err := Open(Dir(p.dir), p.cache)
+	run, err := Open(Dir(p.dir), p.cache, nil)
 	if err != nil {
 		p.Fatal(err)
 	}

@@ -119,7 +119,7 @@ func TestShippedRowsAreNotTheRuns(t *testing.T) {
 		file := runs.Input{Origin: runs.FromSubmission, Size: int64(len(c.was))}
 		err := Fingerprint(c.file, strings.NewReader(c.was), &file, true)
 		if err == nil {
-			p.run, err = Open(shipped{Dir(p.dir), map[string]runs.Input{c.file: file}}, p.cache)
+			p.run, err = Open(shipped{Dir(p.dir), map[string]runs.Input{c.file: file}}, p.cache, nil)
 		}
 		if err != nil {
 			t.Fatal(err)

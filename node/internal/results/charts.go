@@ -47,6 +47,7 @@ type Charts struct {
 	Files             runaccess.Source
 	Reading           func(*fsm.Attempt) gpu.Reading // the newest GPU reading, as it applies to one attempt
 	Masks             func(*fsm.Experiment) (runaccess.Masks, error)
+	SQLite            metrics.SQLite
 	Telemetry         *Telemetry
 	Commit            func(context.Context, fsm.Entry) (fsm.Result, error)
 	Logger            *slog.Logger
@@ -177,7 +178,7 @@ func (c *Charts) openAttempt(a *fsm.Attempt) (*opened, error) {
 		return o, nil
 	}
 	files := c.filesOf(a)
-	run, err := metrics.Open(files, c.columns(a))
+	run, err := metrics.Open(files, c.columns(a), c.SQLite)
 	if err != nil {
 		return nil, err
 	}

@@ -233,15 +233,15 @@ func (o openRun) Metrics(ctx context.Context, q curves.MetricsRequest) (curves.C
 
 // SummarizeDir returns the results of a run that has ended and is not in the state yet. Its columns
 // are temporarily stored in scratch. What can be read of a damaged run is returned with the error.
-func SummarizeDir(ctx context.Context, v fsm.View, project string, epochs int, dir, scratch string) (r *fsm.Results, err error) {
-	run, err := metrics.Open(metrics.Dir(dir), scratch)
+func (c *Charts) SummarizeDir(ctx context.Context, project string, epochs int, dir, scratch string) (r *fsm.Results, err error) {
+	run, err := metrics.Open(metrics.Dir(dir), scratch, c.SQLite)
 	if err != nil {
 		return nil, fmt.Errorf("summarize a run: %w", err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(scratch)) }()
 	_, err = run.Update(ctx, time.Now(), true)
 	all, listErr := seriesOf(run)
-	r, goals := summary(all, reached(run.Series(), epochs), goalsOf(v, &fsm.Experiment{Project: project}))
+	r, goals := summary(all, reached(run.Series(), epochs), goalsOf(c.Member.State().View(), &fsm.Experiment{Project: project}))
 	rows, rowsErr := curves.ReadRows(ctx, openRun{training: &trainings.Training{Run: run}}, curves.Everything(&fsm.Attempt{Number: 1}), all, goals)
 	addRows(r, rows)
 	return r, errors.Join(err, listErr, rowsErr)

@@ -198,7 +198,7 @@ func (r *Reader) read(ctx context.Context, key string, s metrics.Selection) *met
 	const lateWrites = 5 * time.Second // by the filters of a pipeline
 	p := r.parts[key]
 	if p == nil {
-		run, err := metrics.Open(r.files, r.dirOf(key))
+		run, err := r.whole.OpenPart(r.dirOf(key))
 		r.note(err)
 		run.Describe(r.status.Attempt, history.Start{})
 		p = &part{run: run}

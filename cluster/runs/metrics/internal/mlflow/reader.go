@@ -96,7 +96,7 @@ const (
 
 // Read passes the values that are new in a store to emit. If complete is false, it leaves what is
 // being written for the next call. It can be called again after ctx has interrupted it.
-func (r *Reader) Read(ctx context.Context, open Opener, store *Store, complete bool, emit func(Value) error) error {
+func (r *Reader) Read(ctx context.Context, sqlite SQLite, open Opener, store *Store, complete bool, emit func(Value) error) error {
 	if r.runs == nil {
 		r.runs = map[string]*run{}
 		r.series = map[seriesID]*series{}
@@ -105,7 +105,7 @@ func (r *Reader) Read(ctx context.Context, open Opener, store *Store, complete b
 	r.Busy = false
 	var err error
 	if store.isDatabase() {
-		err = r.readDatabase(ctx, open, store, complete)
+		err = r.readDatabase(ctx, sqlite, open, store, complete)
 	} else {
 		err = r.readFiles(ctx, open, store)
 	}

@@ -100,12 +100,9 @@ func splitMetric(file string) (dir, key string, ok bool) {
 	}
 }
 
-// The suffixes of the files that SQLite keeps beside a database.
-const journalSuffix, walSuffix = "-journal", "-wal"
-
 // databaseOf returns the database that a file is, or whose write-ahead log it is, or "".
 func databaseOf(file string) string {
-	file = strings.TrimSuffix(file, walSuffix)
+	file = strings.TrimSuffix(file, "-wal")
 	if slices.Contains([]string{".db", ".sqlite", ".sqlite3"}, strings.ToLower(path.Ext(file))) {
 		return file
 	}

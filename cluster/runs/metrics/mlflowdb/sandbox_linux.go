@@ -1,4 +1,4 @@
-package mlflow
+package mlflowdb
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 	"github.com/ncruces/go-sqlite3/vfs"
 
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/cluster/runs/metrics/internal/mlflow"
 )
 
 // sandbox is the whole file system of an SQLite instance: a database with its journal or
@@ -30,7 +31,10 @@ const (
 	maxWritten = 32 << 20
 )
 
-func openSandbox(ctx context.Context, open Opener, name string) (*sandbox, error) {
+// The suffixes of the files that SQLite keeps beside a database.
+const journalSuffix, walSuffix = "-journal", "-wal"
+
+func openSandbox(ctx context.Context, open mlflow.Opener, name string) (*sandbox, error) {
 	s := &sandbox{files: map[string]*overlay{}}
 	for _, suffix := range []string{"", journalSuffix, walSuffix} {
 		f, err := open(ctx, name+suffix)
