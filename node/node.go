@@ -27,6 +27,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/membership"
 	"github.com/deveronica/cvlab/cluster/mesh"
+	"github.com/deveronica/cvlab/cluster/runs/metrics/mlflowdb"
 	"github.com/deveronica/cvlab/cluster/runs/saves"
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/cgroup"
@@ -331,7 +332,7 @@ func (n *Node) openHandlers(context.Context) error {
 		Running: n.runner.Running,
 		Self:    n.member.ID(), Member: n.member, Peers: n.peers, RunsDir: filepath.Join(n.o.DataDir, "runs"), CacheDir: filepath.Join(n.o.DataDir, "metrics"),
 		Files: n.gate.Shared(), Logger: logger.With("component", "metrics"), Away: roster{n.member}.away, Commit: n.member.Commit, Reading: n.memory.SeenBy,
-		Telemetry: telemetry, Masks: n.gate.Masks, Local: n.archive,
+		Telemetry: telemetry, Masks: n.gate.Masks, Local: n.archive, SQLite: mlflowdb.Read,
 	}
 	n.gpuLoads = &health.GPULoads{Self: n.member.ID(), State: n.member.State(), Reading: n.monitor.Reading, Peak: n.memory.Peak, Commit: n.member.Commit, Logger: logger.With("component", "GPU load")}
 	n.code = &codestore.Store{Dir: filepath.Join(n.o.DataDir, "uploads"), Trees: n.archive, View: n.member.State().View, Budget: n.budget, Logger: logger.With("component", "code")}
@@ -357,7 +358,7 @@ func (n *Node) openHandlers(context.Context) error {
 	}
 	imports := &importer.Importer{
 		Member: n.member, RunsDir: filepath.Join(n.o.DataDir, worker.RunsDir), Archive: n.archive, Code: n.code, LogPath: n.runner.LogPath,
-		Budget: n.budget.For(filepath.Join(n.o.DataDir, worker.RunsDir)), Logger: logger.With("component", "import"),
+		Budget: n.budget.For(filepath.Join(n.o.DataDir, worker.RunsDir)), Charts: n.charts, Logger: logger.With("component", "import"),
 	}
 	n.api, err = server.New(server.Options{
 		Storage: n.storage, Imports: imports, Secrets: n.vault, Runs: n.archive, Code: n.code, Programs: n.programs, Kit: n.kitInventory.Get, Trees: n.inputs.API, Stacks: n.stalls,

@@ -51,7 +51,7 @@ func (l *lab) measure(token fsm.Token, steps int, began time.Time, columns []str
 // measureDir reads the metrics of an attempt from a run directory.
 func (l *lab) measureDir(token fsm.Token, dir string) {
 	l.t.Helper()
-	run, err := metrics.Open(metrics.Dir(dir), l.t.TempDir())
+	run, err := metrics.Open(metrics.Dir(dir), l.t.TempDir(), nil)
 	if err == nil {
 		_, err = run.Update(context.Background(), time.Now(), true)
 	}

@@ -133,7 +133,7 @@ var owners = map[string][]string{
 	"github.com/hashicorp/memberlist":  {"cluster/membership"},
 	"github.com/opencontainers":        {"executor/cgroup"},
 	"github.com/tidwall/btree":         {"fsm"},
-	"github.com/ncruces/go-sqlite3":    {"cluster/runs/metrics/internal/mlflow"},
+	"github.com/ncruces/go-sqlite3":    {"cluster/runs/metrics/mlflowdb"},
 	"github.com/gorilla/mux":           {"ui/server"},
 	"github.com/NVIDIA/go-nvml":        {"node/internal/gpu"},
 	"github.com/evanw/esbuild":         {"ui/build"},

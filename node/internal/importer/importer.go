@@ -46,6 +46,7 @@ type Importer struct {
 		List(ctx context.Context, run runs.Ref, after string, limit int) (runs.Page, error)
 		Adopt(run runs.Ref) error
 	}
+	Charts  *results.Charts
 	Code    *codestore.Store
 	RunsDir string // the directory of this machine's runs
 	// LogPath returns the path of the output of the attempt with a token.
@@ -390,7 +391,7 @@ func (m *importing) command(ctx context.Context, a *importItem) *fsm.Import {
 		}
 	} else if a.known == nil {
 		dir := a.staged(r.parts[0])
-		if c.Results, err = results.SummarizeDir(ctx, m.Member.State().View(), r.project, r.epochs, dir, dir+"-columns"); err != nil {
+		if c.Results, err = m.Charts.SummarizeDir(ctx, r.project, r.epochs, dir, dir+"-columns"); err != nil {
 			m.Logger.InfoContext(ctx, "could not summarize the metrics of an imported run", "run", r.name, "error", err)
 		}
 	}
