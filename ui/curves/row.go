@@ -92,7 +92,7 @@ func Row(ctx context.Context, charts Charts, v fsm.View, e *fsm.Experiment, metr
 	}
 	q := Everything(a)
 	q.Training = e.TrainingNumber
-	row, _, err := ComputeRow(ctx, charts, q, Goal{metric, goal})
+	row, _, err := ComputeRow(ctx, charts, q, GoalOf(e, metric, goal))
 	if err != nil {
 		row = nil
 	}
@@ -100,6 +100,15 @@ func Row(ctx context.Context, charts Charts, v fsm.View, e *fsm.Experiment, metr
 		return stored, nil
 	}
 	return row, err
+}
+
+// GoalOf returns a goal under the name that a run's curves have for it. They lack the former name
+// of a goal that has not been migrated.
+func GoalOf(e *fsm.Experiment, metric string, goal fsm.Goal) Goal {
+	if m := e.Results.Renamed(metric); m != nil {
+		metric = m.Name
+	}
+	return Goal{metric, goal}
 }
 
 // ComputeRow returns the row of a goal in the history that q requests, or nil, and that history's

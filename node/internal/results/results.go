@@ -114,8 +114,10 @@ func (c *Charts) summarize(ctx context.Context, v fsm.View, a *fsm.Attempt, t *t
 	}
 	names := curves.Keys(all.Series)
 	var goals []curves.Goal
+	var stored *fsm.Results
 	former := map[string]string{}
 	if e := v.Experiment(a.Experiment); e != nil {
+		stored = e.Results
 		for _, g := range goalsOf(v, e) {
 			current := currentName(v, v.Batch(e.Batch), g.Metric, names)
 			former[current] = g.Metric
@@ -123,8 +125,9 @@ func (c *Charts) summarize(ctx context.Context, v fsm.View, a *fsm.Attempt, t *t
 		}
 	}
 	r, goals := summary(all.Series, at, append(goals, ruledGoals(rulesOf(v, a), names)...))
-	for _, g := range goals {
-		keepGoalName(r, g.Metric, former[g.Metric])
+	keepFormerNames(r, stored)
+	for _, g := range goals { // so that the run is ranked with those that have the goal as a former name
+		addFormerName(r, g.Metric, former[g.Metric])
 	}
 	rows, err := curves.ReadRows(ctx, openRun{training: t}, curves.Everything(a), all.Series, goals)
 	if err != nil { // a missing row is computed on demand

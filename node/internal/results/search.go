@@ -174,7 +174,7 @@ func settled(v fsm.View, b *fsm.Batch, all []api.MetricSeries, at printed.Progre
 	if s.Metric == "" && farEnough {
 		results := unabridged(all)
 		goal := v.Scoring(v.Scope(b.Spec.ProjectName(), b.User)).Metric
-		keepGoalName(results, currentName(v, b, goal, names), goal)
+		addFormerName(results, currentName(v, b, goal, names), goal)
 		r := v.PickObjective(b, results)
 		// A score that has not changed yet may be slow to start, and an evaluation may come only
 		// after the training.

@@ -44,11 +44,24 @@ func currentName(v fsm.View, b *fsm.Batch, goal string, names []string) string {
 	return goal
 }
 
-// keepGoalName makes a goal find the metric with its currentName, so that the run is ranked with
-// those that have recorded the goal as a former name.
-func keepGoalName(r *fsm.Results, current, goal string) {
-	if i := slices.Index(r.Names(), current); i >= 0 && goal != "" && goal != current {
-		r.Metrics[i].Former = []string{goal}
+// addFormerName makes a former name find the metric with the current one. r may be nil.
+func addFormerName(r *fsm.Results, current, former string) {
+	i := slices.Index(r.Names(), current)
+	if i < 0 || former == "" || former == current {
+		return
+	}
+	if m := &r.Metrics[i]; len(m.Former) < fsm.MaxFormer && !slices.Contains(m.Former, former) {
+		m.Former = append(m.Former, former)
+	}
+}
+
+// keepFormerNames gives r the former names that the stored results of its run have, which the raise
+// to fsm.Version20 needs. Either may be nil.
+func keepFormerNames(r, stored *fsm.Results) {
+	for i, name := range stored.Names() {
+		for _, former := range stored.Metrics[i].Former {
+			addFormerName(r, name, former)
+		}
 	}
 }
 
