@@ -181,7 +181,7 @@ func (c *Picker) peak(ctx context.Context, e *fsm.Experiment, r *api.Ranking) (*
 	if r == nil || last == nil {
 		return nil, nil
 	}
-	row, series, err := curves.ComputeRow(ctx, c.Charts, c.peaksRequest(e), curves.Goal{Metric: r.Metric, Goal: fsm.Goal(r.Goal)})
+	row, series, err := curves.ComputeRow(ctx, c.Charts, c.peaksRequest(e), curves.GoalOf(e, r.Metric, fsm.Goal(r.Goal)))
 	if c.unlessGone(err) != nil {
 		return nil, err
 	}
