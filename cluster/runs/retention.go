@@ -39,7 +39,7 @@ func holdsPublished(v fsm.View, a *fsm.Attempt) bool {
 func isFurthest(v fsm.View, a *fsm.Attempt) bool {
 	e := v.Experiment(a.Experiment)
 	ancestors := v.Ancestors(&fsm.Attempt{Experiment: e.ID, Number: e.Attempts + 1})
-	if len(ancestors) == 0 || v.Version() < fsm.Version19 {
+	if len(ancestors) == 0 {
 		return false
 	}
 	furthest := v.Furthest(ancestors[0])

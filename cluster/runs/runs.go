@@ -84,7 +84,7 @@ type Page struct {
 	// Links has the symbolic links of this part that point to a file or directory of the run.
 	Links []Link `json:",omitempty"`
 	// Symlinks has the targets of all symbolic links of this part as the job wrote them, and Modes
-	// the permissions of its files, by path. Older releases send neither.
+	// the permissions of its files, by path.
 	Symlinks map[string]string      `json:",omitempty"`
 	Modes    map[string]fs.FileMode `json:",omitempty"`
 	// Missing has the files of this part whose content no reachable machine has. Lost is set if

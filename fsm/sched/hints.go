@@ -87,8 +87,6 @@ func (ex *explainer) directoryHints(n *need, e *fsm.Experiment, matches []match)
 		taken[name] = true
 		registered := ex.s.view.DatasetAt(e.User, d.path)
 		switch {
-		case registered == nil && ex.s.view.Version() < fsm.Version18:
-			hints = append(hints, message.New("plan.hint_add_dataset", "path", d.path, "name", name, "quoted", quoted))
 		case ex.s.view.Spec(e).Places[d.path] == "": // it needs the directory itself
 		case registered != nil && registered.Owner == e.User:
 			hints = append(hints, message.New("data.hint_retry", "path", d.path, "dataset", registered.Name, "experiment", e.ID))

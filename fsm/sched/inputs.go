@@ -65,7 +65,7 @@ func (s *survey) require(n *need, user string, spec *fsm.Spec) {
 				continue
 			}
 			in := input{locatedTree: st, name: given.Name(), spec: given}
-			if !s.prepared && NeedsPreparing(s.view, st.Tree) {
+			if !s.prepared && NeedsPreparing(st.Tree) {
 				in.view = ViewKey(user, given.Tree)
 			}
 			if !optional || s.attainable(n, in) {

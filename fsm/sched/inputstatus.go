@@ -52,8 +52,8 @@ const mostUnprepared = 2000
 
 // NeedsPreparing reports whether a machine prepares a user's view of a tree before it is assigned
 // her runs, because that could keep a GPU idle for long.
-func NeedsPreparing(v fsm.View, t *fsm.Tree) bool {
-	return t != nil && t.Kind == fsm.TreeDataset && t.Files > mostUnprepared && v.Version() >= fsm.Version19
+func NeedsPreparing(t *fsm.Tree) bool {
+	return t != nil && t.Kind == fsm.TreeDataset && t.Files > mostUnprepared
 }
 
 // ViewKey returns the name of a user's view of a tree in InputStatus.Directories.

@@ -318,9 +318,7 @@ func (pl *placer) take(q *fsm.Queued, n *need, on []match) Assignment {
 			}
 		}
 	}
-	if pl.s.view.Version() >= fsm.Version7 {
-		r.backfill = backfillOf(entered)
-	}
+	r.backfill = backfillOf(entered)
 	pl.s.packed = pl.s.packed || r.share > 0
 	a := Assignment{Experiment: q.ID, Node: slots[0].Node, GPUs: slots[0].GPUs, Backfill: r.backfill, Share: r.share}
 	a.Others = append(a.Others, slots[1:]...)

@@ -131,7 +131,7 @@ func (rs *reserver) noteWaiter(q *fsm.Queued, n *need) {
 // others take precedence once they have waited long, because the order alone might never bring them
 // to the front: periodically the oldest, and the oldest large one if no time limits bound its wait.
 func (rs *reserver) makePromise() {
-	if rs.s.view.Version() < fsm.Version7 || rs.first.Queued == nil || (rs.promised != nil && rs.promised.Priority >= rs.first.Priority) {
+	if rs.first.Queued == nil || (rs.promised != nil && rs.promised.Priority >= rs.first.Priority) {
 		return
 	}
 	slotsOf := func(w waiter) []slot {

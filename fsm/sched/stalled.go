@@ -55,9 +55,6 @@ func (p *pass) withdrawStalled(a *fsm.Attempt) {
 // stalledBy returns the machine that keeps an attempt from starting, or nil if there is none or it
 // is too early to tell.
 func (s *survey) stalledBy(a *fsm.Attempt) *machine {
-	if s.view.Version() < fsm.Version4 {
-		return nil // older binaries do not report their progress
-	}
 	if s.now.Sub(a.AssignedAt) < s.limits.Stalled {
 		return nil
 	}

@@ -10,11 +10,8 @@ import (
 
 func TestUpgradedClusterIsToldToAvoidOutsideWork(t *testing.T) {
 	f := fixture.EmptyReplica(t)
-	f.Must(&fsm.Found{Version: fsm.Version17, Cluster: "c", Name: "lab", Node: fixture.Machine(fixture.NodeA, "a")})
-	if found := judgeScheduling(f.View()); found != nil {
-		t.Errorf("before the upgrade: %+v", found)
-	}
-	f.Must(&fsm.Raise{Version: fsm.Version18})
+	f.Must(&fsm.Found{Cluster: "c", Name: "lab", Node: fixture.Machine(fixture.NodeA, "a")})
+	f.Must(&fsm.Raise{Version: fsm.Newest})
 	if found := judgeScheduling(f.View()); len(found) != 1 || !found[0].Warning || !strings.Contains(found[0].Fix, "--avoid-outside on") {
 		t.Errorf("after the upgrade: %+v", found)
 	}

@@ -107,13 +107,10 @@ const lookBusy = 100 * time.Millisecond
 // startPrepared commits Start for a record on disk, and launches it if the commit was granted.
 func (w *Worker) startPrepared(ctx context.Context, token fsm.Token, t *task, res prepare.Result) {
 	archive.Progress(w.tasks.getsOn(ctx, token), 0)
-	start := &fsm.Start{Token: token, Node: w.replica.ID(), BootID: w.o.BootID, Port: w.tasks.portOfTask(t), Resumed: res.Resumed, KitCode: res.KitCode}
-	if w.replica.View().Version() >= fsm.Version3 { // older machines do not know the field
-		start.Anew = res.Anew
-	}
-	if w.replica.View().Version() >= fsm.Version17 {
-		start.Restored, start.Clean, start.Addition = res.Restored, res.Clean, res.Addition
-		start.WorkDir, start.Displaced = res.WorkDir, res.Displaced
+	start := &fsm.Start{
+		Token: token, Node: w.replica.ID(), BootID: w.o.BootID, Port: w.tasks.portOfTask(t), KitCode: res.KitCode,
+		Resumed: res.Resumed, Anew: res.Anew, Restored: res.Restored, Clean: res.Clean, Addition: res.Addition,
+		WorkDir: res.WorkDir, Displaced: res.Displaced,
 	}
 	r, err := w.replica.Propose(ctx, start)
 	if errors.Is(err, replica.ErrRejected) {

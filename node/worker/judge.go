@@ -57,7 +57,7 @@ func (w *Worker) refine(token fsm.Token, t *task, o outcome.Outcome) outcome.Out
 // missingPath returns the value of fsm.Finish.Missing.
 func (w *Worker) missingPath(token fsm.Token, t *task, o outcome.Outcome, tail []byte) string {
 	a, s := w.replica.SpecOf(token)
-	if a == nil || o.Class != fsm.ClassUserError || w.replica.View().Version() < fsm.Version19 {
+	if a == nil || o.Class != fsm.ClassUserError {
 		return ""
 	}
 	return w.preparer.Missing(a, s, t.rights, outcome.NamedPaths(tail))
@@ -93,10 +93,10 @@ func (w *Worker) orStall(ctx context.Context, token fsm.Token, tail []byte, o ou
 		return o
 	}
 	waited, found := outcome.CollectiveTimeout(tail)
-	restart := s.OnStall == fsm.StallRestart
-	if !found || (!restart && w.replica.View().Version() < fsm.Version18) { // those restart after any stall
+	if !found {
 		return o
 	}
+	restart := s.OnStall == fsm.StallRestart
 	if restart && waited > 0 && a.StallReported == 0 { // otherwise the owner hears of the failure
 		if _, err := w.replica.Propose(ctx, &fsm.ReportStall{Token: token, Quiet: fsm.Duration(waited)}); err != nil && ctx.Err() == nil {
 			w.logger.InfoContext(ctx, "could not report a stall", "token", token.String(), "error", err)

@@ -26,7 +26,7 @@ func (w *Worker) followLeft(ctx context.Context, token fsm.Token, t *task) {
 func (w *Worker) reportLeft(ctx context.Context, token fsm.Token, t *task, ended bool) time.Duration {
 	v := w.replica.View()
 	a := v.Attempt(token)
-	if a == nil || v.Version() < fsm.Version19 {
+	if a == nil {
 		return 0
 	}
 	began := time.Now()

@@ -39,13 +39,10 @@ type member struct {
 }
 
 // newMember founds a cluster of this machine with two GPUs and two CPU slots, and another one.
-func newMember(t *testing.T, s *story) *member { return newMemberAt(t, s, fsm.Newest) }
-
-// newMemberAt is newMember for a cluster of a state version.
-func newMemberAt(t *testing.T, s *story, version int) *member {
+func newMember(t *testing.T, s *story) *member {
 	t.Helper()
 	c := &member{t: t, leader: fsm.New(), own: fsm.New(), tried: map[string]int{}, story: s}
-	c.must(&fsm.Found{Version: version, Cluster: "c", Name: "lab", Node: fsm.Node{
+	c.must(&fsm.Found{Version: fsm.Newest, Cluster: "c", Name: "lab", Node: fsm.Node{
 		ID: here, Name: "here", Mesh: "10.0.0.1:8001", CPUSlots: 2, GPUs: []fsm.GPU{{UUID: "GPU-0", Name: "A"}, {UUID: "GPU-1", Name: "A", Index: 1}},
 	}})
 	c.must(&fsm.Grant{Access: fsm.Access{ID: "j", Kind: fsm.AccessJoin, Secret: []byte("0123456789abcdef0123456789abcdef"), Uses: 1}})

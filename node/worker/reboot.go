@@ -32,7 +32,7 @@ func (w *Worker) rebooted(t *task) bool { return t.about.bootID != "" && t.about
 // does when it hears of the reboot first.
 func (w *Worker) orReboot(token fsm.Token, t *task, exit executor.Exit, o outcome.Outcome) outcome.Outcome {
 	v := w.replica.View()
-	if n := v.Node(w.replica.ID()); n != nil && o.Class == fsm.ClassSupervisorLost && w.rebooted(t) && v.Version() >= fsm.Version17 {
+	if n := v.Node(w.replica.ID()); n != nil && o.Class == fsm.ClassSupervisorLost && w.rebooted(t) {
 		o.Class = fsm.ClassNodeLost
 		o.Message = message.New("state.node_restarted", "node", n.Name)
 		if last := w.lastSignOfLife(token, t); last.After(exit.StartedAt) {

@@ -18,7 +18,7 @@ import (
 func (w *Worker) judgeRestart(ctx context.Context, token fsm.Token, t *task, exit executor.Exit, o outcome.Outcome) outcome.Outcome {
 	v := w.replica.View()
 	a := v.Attempt(token)
-	if a == nil || !a.Open() || v.Version() < fsm.Version18 {
+	if a == nil || !a.Open() {
 		return o
 	}
 	saved := func() bool {

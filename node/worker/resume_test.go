@@ -24,35 +24,19 @@ import (
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 )
 
-// Programs of state version 4 read only the SHA-256 of a checkpoint's files. What was published for them stays usable when the cluster goes on.
-func TestCheckpointsOfAnOlderClusterAreResumedFrom(t *testing.T) {
+func TestCheckpointsHaveTheDigestsOfTheArchive(t *testing.T) {
 	tellResume(t, func(t *testing.T, l *lab, _ *fetcher) {
-		l.member = newMemberAt(t, l.story, fsm.Version4)
-		l.cluster.member = l.member
 		l.start()
 		r := l.begun()
-		wantVersion := func(r *run, seq uint64, want int) {
-			t.Helper()
-			data, err := os.ReadFile(filepath.Join(l.machine.dir(r.order.Attempt.Token.String()), fmt.Sprintf("checkpoint-%d.json", seq)))
-			r.must(err)
-			var m archive.Manifest
-			r.must(json.Unmarshal(data, &m))
-			if m.Version != want || (m.Files[0].SHA256 != "") != (want == 1) || m.Files[0].Digest.IsZero() != (want == 1) {
-				t.Errorf("checkpoint %d has the manifest %s, want version %d", seq, data, want)
-			}
-		}
 		r.save("e1", "one")
 		l.soon()
-		wantVersion(r, 1, 1)
-		l.member.must(&fsm.Raise{Version: fsm.Version5})
-		l.failed(r)
-		second := l.again(r)
-		l.wantResumed(second.order, r, 1, "one")
-		second.save("e2", "two")
-		l.soon()
-		wantVersion(second, 1, 2)
-		l.failed(second)
-		l.wantResumed(l.again(r).order, second, 1, "two")
+		data, err := os.ReadFile(filepath.Join(l.machine.dir(r.order.Attempt.Token.String()), "checkpoint-1.json"))
+		r.must(err)
+		var m archive.Manifest
+		r.must(json.Unmarshal(data, &m))
+		if m.Version != 2 || m.Files[0].SHA256 != "" || m.Files[0].Digest.IsZero() {
+			t.Errorf("the manifest is %s, want version 2", data)
+		}
 	})
 }
 

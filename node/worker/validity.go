@@ -26,7 +26,7 @@ func (w *Worker) followValidity(ctx context.Context, token fsm.Token, t *task) {
 func (w *Worker) judgeValidity(ctx context.Context, token fsm.Token, t *task) {
 	v := w.replica.View()
 	a := v.Attempt(token)
-	if a == nil || a.State != fsm.AttemptStarted || len(t.about.gpus) == 0 || t.invalid || v.Version() < fsm.Version19 {
+	if a == nil || a.State != fsm.AttemptStarted || len(t.about.gpus) == 0 || t.invalid {
 		return
 	}
 	kind, line := outcome.RepeatedMismatch(w.reporter.recentOutput(ctx, a), len(t.about.gpus))

@@ -129,7 +129,7 @@ func (p *peak) isAtNeighbor(c checkpoint) bool {
 // attempt returns an attempt by its number, or nil if its files cannot be chosen.
 func (c *Picker) attempt(e *fsm.Experiment, number int) *fsm.Attempt {
 	for a := range c.View.Lineage(e.ID) {
-		if a.Number == number && !a.FilesDeleted && (a.Token == e.Token || c.View.Version() >= fsm.Version18) {
+		if a.Number == number && !a.FilesDeleted {
 			return a
 		}
 	}

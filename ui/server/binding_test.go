@@ -112,46 +112,41 @@ func TestOnlyVerifiedAddressesMatchAdmissionRules(t *testing.T) {
 }
 
 func TestALoginTakesOverNobody(t *testing.T) {
-	acrossIdentityUpgrade(t, func(t *testing.T, l *lab) {
-		u := l.withUniversity(`{"who": "*", "role": "member"}`, "")
-		l.submit("ana", fsm.Spec{})
-		l.apply(&fsm.SetReaders{Project: "thesis", Add: []string{"bob"}, Admin: true})
-		u.refuses(l, verified("1", "ana", "ana@other.example"), "already taken")
-		u.refuses(l, verified("1", "Bob@other.example", "bob@other.example"), "already taken")
-		u.refuses(l, unverified("auth0|1", "ana", "ana@uni.example"), "cvlab user bind ana &#39;auth0|1&#39;")
-		u.refuses(l, verified("", "tim", "tim@uni.example"), "no subject")
+	l := newEmptyLab(t)
+	u := l.withUniversity(`{"who": "*", "role": "member"}`, "")
+	l.submit("ana", fsm.Spec{})
+	l.apply(&fsm.SetReaders{Project: "thesis", Add: []string{"bob"}, Admin: true})
+	u.refuses(l, verified("1", "ana", "ana@other.example"), "already taken")
+	u.refuses(l, verified("1", "Bob@other.example", "bob@other.example"), "already taken")
+	u.refuses(l, unverified("auth0|1", "ana", "ana@uni.example"), "cvlab user bind ana &#39;auth0|1&#39;")
+	u.refuses(l, verified("", "tim", "tim@uni.example"), "no subject")
 
-		// Only a verified address matches signs_in_as. Plain names are not accepted.
-		l.patchUser("kim", `{"signs_in_as": "kim2031"}`, http.StatusUnprocessableEntity)
-		l.apply(&fsm.SetPerson{Name: "old", SignsInAs: new("old2031")})
-		u.refuses(l, verified("1", "old2031", "eve@other.example"), "does not identify")
-		l.patchUser("kim", `{"signs_in_as": "kim2031@uni.example"}`, http.StatusOK)
-		u.refuses(l, verified("1", "kim2031@uni.example", "eve@other.example"), "does not identify")
-		u.refuses(l, unverified("1", "kim", "kim2031@uni.example"), "already taken")
-		u.admits(l, verified("2", "k", "kim2031@uni.example"), "kim", fsm.Member)
+	// Only a verified address matches signs_in_as. Plain names are not accepted.
+	l.patchUser("kim", `{"signs_in_as": "kim2031"}`, http.StatusUnprocessableEntity)
+	l.apply(&fsm.SetPerson{Name: "old", SignsInAs: new("old2031")})
+	u.refuses(l, verified("1", "old2031", "eve@other.example"), "does not identify")
+	l.patchUser("kim", `{"signs_in_as": "kim2031@uni.example"}`, http.StatusOK)
+	u.refuses(l, verified("1", "kim2031@uni.example", "eve@other.example"), "does not identify")
+	u.refuses(l, unverified("1", "kim", "kim2031@uni.example"), "already taken")
+	u.admits(l, verified("2", "k", "kim2031@uni.example"), "kim", fsm.Member)
 
-		// From then on only the issuer and subject matter.
-		u.admits(l, verified("2", "ana", "married@uni.example"), "kim", fsm.Member)
-		u.refuses(l, verified("3", "kim", "kim2031@uni.example"), "already taken")
-		l.patchUser("new", `{"signs_in_as": "new@uni.example"}`, http.StatusOK)
-		l.submit("new", fsm.Spec{})
-		l.ask("DELETE", "/api/users/new", tokenAdmin, "")
-		u.refuses(l, verified("4", "new", "new@uni.example"), "cvlab user unblock new")
-		u = l.withUniversity(`{"who": "*", "role": "member"}`, "")
-		u.refuses(l, verified("2", "kim", "kim2031@uni.example"), "already taken")
-	})
+	// From then on only the issuer and subject matter.
+	u.admits(l, verified("2", "ana", "married@uni.example"), "kim", fsm.Member)
+	u.refuses(l, verified("3", "kim", "kim2031@uni.example"), "already taken")
+	l.patchUser("new", `{"signs_in_as": "new@uni.example"}`, http.StatusOK)
+	l.submit("new", fsm.Spec{})
+	l.ask("DELETE", "/api/users/new", tokenAdmin, "")
+	u.refuses(l, verified("4", "new", "new@uni.example"), "cvlab user unblock new")
+	u = l.withUniversity(`{"who": "*", "role": "member"}`, "")
+	u.refuses(l, verified("2", "kim", "kim2031@uni.example"), "already taken")
 }
 
 func TestARegisteredUserGetsNoUnixAccountByName(t *testing.T) {
-	l := labAtVersion(t, fsm.Version11)
+	l := newEmptyLab(t)
 	l.apply(&fsm.SetAccounts{Rule: fsm.AccountOfPerson})
 	u := l.withUniversity(`{"who": "*", "role": "member"}`, "")
-	// By an older release.
-	l.apply(&fsm.SignIn{Name: "old", Subject: u.URL + " 1", As: []string{"old"}})
-	lee := verified("2", "lee@other.example", "lee@other.example")
-	u.refuses(l, lee, "until the cluster upgrade")
-	l.apply(&fsm.Raise{Version: fsm.Version17})
-	u.admits(l, lee, "lee", fsm.Member)
+	l.apply(&fsm.SetPerson{Name: "old", SignsInAs: new("old@uni.example")})
+	u.admits(l, verified("2", "lee@other.example", "lee@other.example"), "lee", fsm.Member)
 	u.admits(l, verified("1", "renamed", "old@uni.example"), "old", fsm.Member)
 
 	runsAs := func(user string) *fsm.RunAs {
@@ -162,7 +157,7 @@ func TestARegisteredUserGetsNoUnixAccountByName(t *testing.T) {
 		t.Errorf("lee runs as %+v, want only a user ID", as)
 	}
 	if as := runsAs("old"); as.OnlyID {
-		t.Errorf("an existing user runs as %+v, want the account of their name", as)
+		t.Errorf("an announced user runs as %+v, want the account of their name", as)
 	}
 	l.patchUser("lee", `{"account": "lee"}`, http.StatusOK)
 	if as := runsAs("lee"); as.OnlyID || as.Account != "lee" {

@@ -9,7 +9,7 @@ import (
 )
 
 func TestOutageIsDescribed(t *testing.T) {
-	l := labAtVersion(t, fsm.Newest)
+	l := newEmptyLab(t)
 	began := time.Now().UTC().Add(time.Hour).Truncate(time.Minute)
 	at := func(minute time.Duration, c fsm.Command) fsm.Token {
 		t.Helper()

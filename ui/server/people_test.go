@@ -51,35 +51,34 @@ func (l *lab) expectUser(name string, status api.UserStatus, role fsm.Role) {
 }
 
 func TestAnInvitationGivesLastingAccessOnce(t *testing.T) {
-	acrossIdentityUpgrade(t, func(t *testing.T, l *lab) {
-		replaced := l.invite(`{"user": " dan ", "role": "admin"}`)
-		l.expectUser("dan", api.UserInvited, fsm.Admin)
-		l.patchUser("dan", `{"role": "viewer"}`, http.StatusOK)
-		l.expect("POST", "/api/users", `{"user": "dan"}`, http.StatusConflict, "--again")
-		code := l.invite(`{"user": "dan", "again": true}`)
-		l.expect("GET", "/login?code="+code, "", http.StatusOK, "invited as dan, with the viewer role")
+	l := newEmptyLab(t)
+	replaced := l.invite(`{"user": " dan ", "role": "admin"}`)
+	l.expectUser("dan", api.UserInvited, fsm.Admin)
+	l.patchUser("dan", `{"role": "viewer"}`, http.StatusOK)
+	l.expect("POST", "/api/users", `{"user": "dan"}`, http.StatusConflict, "--again")
+	code := l.invite(`{"user": "dan", "again": true}`)
+	l.expect("GET", "/login?code="+code, "", http.StatusOK, "invited as dan, with the viewer role")
 
-		token := l.accept(code)
-		if me := decoded[api.Me](t, l.ask("GET", "/api/me", token, "")); me.User != "dan" || me.Role != fsm.Viewer || me.Expires != nil {
-			t.Errorf("the token belongs to %+v", me)
+	token := l.accept(code)
+	if me := decoded[api.Me](t, l.ask("GET", "/api/me", token, "")); me.User != "dan" || me.Role != fsm.Viewer || me.Expires != nil {
+		t.Errorf("the token belongs to %+v", me)
+	}
+	l.expectUser("dan", api.UserActive, fsm.Viewer)
+	l.expect("POST", "/api/users", `{"user": "dan", "role": "admin", "again": true}`, http.StatusConflict, "cvlab user role dan")
+	removed := l.invite(`{"user": "dan", "again": true}`)
+	l.expect("DELETE", "/api/users/dan", "", http.StatusOK, `"tokens":2,"sessions":1`)
+	plain := l.mint(rootHeader, "/api/tokens", `{"kind": "login", "user": "root", "role": "admin"}`).Token
+	for name, code := range map[string]string{"used": code, "replaced": replaced, "removed": removed, "sign-in": plain} {
+		if l.accept(code) != "" {
+			t.Errorf("a %s link yields a token", name)
 		}
-		l.expectUser("dan", api.UserActive, fsm.Viewer)
-		l.expect("POST", "/api/users", `{"user": "dan", "role": "admin", "again": true}`, http.StatusConflict, "cvlab user role dan")
-		removed := l.invite(`{"user": "dan", "again": true}`)
-		l.expect("DELETE", "/api/users/dan", "", http.StatusOK, `"tokens":2,"sessions":1`)
-		plain := l.mint(rootHeader, "/api/tokens", `{"kind": "login", "user": "root", "role": "admin"}`).Token
-		for name, code := range map[string]string{"used": code, "replaced": replaced, "removed": removed, "sign-in": plain} {
-			if l.accept(code) != "" {
-				t.Errorf("a %s link yields a token", name)
-			}
-		}
-		for _, body := range []string{`{"user": " "}`, `{"user": "root"}`, `{"user": "x", "role": "boss"}`, `{"user": "x", "ttl": "8d"}`} {
-			l.expect("POST", "/api/users", body, http.StatusUnprocessableEntity, "")
-		}
+	}
+	for _, body := range []string{`{"user": " "}`, `{"user": "root"}`, `{"user": "x", "role": "boss"}`, `{"user": "x", "ttl": "8d"}`} {
+		l.expect("POST", "/api/users", body, http.StatusUnprocessableEntity, "")
+	}
 
-		l.apply(&fsm.SetDelivery{Address: new("https://lab.uni.example/")})
-		l.expect("POST", "/api/users", `{"user": "eve"}`, http.StatusCreated, `"role":"member","url":"https://lab.uni.example/login?code=`)
-	})
+	l.apply(&fsm.SetDelivery{Address: new("https://lab.uni.example/")})
+	l.expect("POST", "/api/users", `{"user": "eve"}`, http.StatusCreated, `"role":"member","url":"https://lab.uni.example/login?code=`)
 }
 
 func TestTheLabKeepsItsAdministrators(t *testing.T) {
@@ -121,17 +120,6 @@ func TestARoleOutlastsSingleSignOn(t *testing.T) {
 
 	l.submit("gone", fsm.Spec{})
 	l.expect("PATCH", "/api/users/gone", `{"role": "viewer"}`, http.StatusNotFound, "cvlab user invite gone --again --role viewer")
-}
-
-func TestNoRuleIsAddedWhileOlderNodesMayMisreadIt(t *testing.T) {
-	l := labAtVersion(t, fsm.Version11)
-	u := l.withUniversity(`{"who": "*", "role": "member"}`, "")
-	l.patchUser("kim", `{"signs_in_as": "kim@uni.example"}`, http.StatusOK)
-	u.admits(l, verified("1", "kim", "kim@uni.example"), "kim", fsm.Member)
-	l.expect("PATCH", "/api/users/kim", `{"role": "admin"}`, http.StatusOK, "decide their role again")
-	if got := l.state.View().IdentityProvider().Admit; len(got) != 1 {
-		t.Errorf("the rules are %v", got)
-	}
 }
 
 func TestExpiredTokensStayVisible(t *testing.T) {

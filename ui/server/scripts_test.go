@@ -13,7 +13,6 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
-	"github.com/deveronica/cvlab/ui/server/signin"
 )
 
 // A long poll returns as soon as its response may have changed, and at the latest when it times
@@ -68,40 +67,32 @@ func TestReadsWaitForNews(t *testing.T) {
 }
 
 // A user who has not seen the newest notes cannot overwrite them, and individual tags are never
-// lost. This also holds at an older state version.
+// lost.
 func TestEditsDependOnWhatWasRead(t *testing.T) {
-	for _, version := range []int{fsm.Newest, fsm.Version5} {
-		l := story(t)
-		if version != fsm.Newest {
-			l.setState(fsm.New())
-			l.apply(&fsm.Found{Version: version, Cluster: "c1", Name: "vision", Node: fsm.Node{ID: nodeA, Name: "gpu1", CPUSlots: 4}})
-			l.apply(&fsm.Grant{Access: fsm.Access{ID: "id-root", Kind: fsm.AccessUser, User: "root", Role: fsm.Admin, Secret: signin.SecretOf(tokenAdmin)}})
-			l.submit("ana", fsm.Spec{Project: "cats"})
+	l := story(t)
+	for _, path := range []string{"/api/queue/1", "/api/projects/cats"} {
+		edit := func(body, tag string) *httptest.ResponseRecorder {
+			return l.ask("PATCH", path, tokenAdmin, body, "If-Match: "+tag)
 		}
-		for _, path := range []string{"/api/queue/1", "/api/projects/cats"} {
-			edit := func(body, tag string) *httptest.ResponseRecorder {
-				return l.ask("PATCH", path, tokenAdmin, body, "If-Match: "+tag)
-			}
-			seen := l.ask("GET", path, tokenAdmin, "").Header().Get("ETag")
-			first := edit(`{"notes":"mine","add_tags":["a","b"]}`, seen)
-			if first.Code != 200 || first.Header().Get("ETag") == seen || first.Header().Get("ETag") != l.ask("GET", path, tokenAdmin, "").Header().Get("ETag") {
-				t.Errorf("version %d, %s: %d, %s", version, path, first.Code, first.Body)
-			}
-			if w := edit(`{"notes":"theirs"}`, seen); w.Code != 412 || !strings.Contains(w.Body.String(), "fetch it again") {
-				t.Errorf("version %d, %s: an edit of what has changed: %d, %s", version, path, w.Code, w.Body)
-			}
-			if w := edit(`{"add_tags":["c"],"remove_tags":["a"]}`, "*"); w.Code != 200 {
-				t.Errorf("version %d, %s: %d, %s", version, path, w.Code, w.Body)
-			}
-			if got := decoded[struct {
-				Tags  []string
-				Notes string
-			}](t, l.ask("GET", path, tokenAdmin, "")); !slices.Equal(got.Tags, []string{"b", "c"}) || got.Notes != "mine" {
-				t.Errorf("version %d, %s: %+v", version, path, got)
-			}
-			if w := edit(`{"notes":""}`, `"a", "b"`); w.Code != 400 {
-				t.Errorf("two conditions: %d", w.Code)
-			}
+		seen := l.ask("GET", path, tokenAdmin, "").Header().Get("ETag")
+		first := edit(`{"notes":"mine","add_tags":["a","b"]}`, seen)
+		if first.Code != 200 || first.Header().Get("ETag") == seen || first.Header().Get("ETag") != l.ask("GET", path, tokenAdmin, "").Header().Get("ETag") {
+			t.Errorf("%s: %d, %s", path, first.Code, first.Body)
+		}
+		if w := edit(`{"notes":"theirs"}`, seen); w.Code != 412 || !strings.Contains(w.Body.String(), "fetch it again") {
+			t.Errorf("%s: an edit of what has changed: %d, %s", path, w.Code, w.Body)
+		}
+		if w := edit(`{"add_tags":["c"],"remove_tags":["a"]}`, "*"); w.Code != 200 {
+			t.Errorf("%s: %d, %s", path, w.Code, w.Body)
+		}
+		if got := decoded[struct {
+			Tags  []string
+			Notes string
+		}](t, l.ask("GET", path, tokenAdmin, "")); !slices.Equal(got.Tags, []string{"b", "c"}) || got.Notes != "mine" {
+			t.Errorf("%s: %+v", path, got)
+		}
+		if w := edit(`{"notes":""}`, `"a", "b"`); w.Code != 400 {
+			t.Errorf("two conditions: %d", w.Code)
 		}
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
-	"github.com/deveronica/cvlab/ui/server/signin"
 )
 
 // resumableSpec returns the spec of a resumable run on one GPU.
@@ -215,24 +214,6 @@ func TestTimeSlicingSettings(t *testing.T) {
 	if body := l.want(201, "POST", "/api/queue/add", tokenAna, `{"command": ["true"], "resumable": true}`).Body.String(); !strings.Contains(body, "api.slicing_off") {
 		t.Errorf("a resumable submission is not warned: %s", body)
 	}
-}
-
-func TestSettingsBeforeTheUpgrade(t *testing.T) {
-	l := newLab(t)
-	l.setState(fsm.New())
-	l.apply(&fsm.Found{Version: fsm.Version11, Cluster: "c1", Name: "vision", Node: fsm.Node{ID: nodeA, Name: "gpu1"}})
-	l.apply(&fsm.Grant{Access: fsm.Access{ID: "id-root", Kind: fsm.AccessUser, User: "root", Role: fsm.Admin, Secret: signin.SecretOf(tokenAdmin)}})
-	l.restart(func(*Options) {})
-	if s := read[api.Scheduling](l, tokenAdmin, "/api/scheduling"); s.TimeSlicing || s.TimeSlicingAvailable {
-		t.Errorf("an older cluster has %+v", s)
-	}
-	l.want(200, "PATCH", "/api/limits", tokenAdmin, `{"user": "ana", "gpus": 2}`)
-	// Older nodes reject this command, so this one must too.
-	unset := &fsm.SetLimit{Limit: fsm.Limit{Subject: fsm.Subject{User: "ana"}}, Unset: fsm.LimitFields()}
-	if r, err := l.Commit(fsm.Entry{By: "root", At: time.Now(), Command: unset}); err != nil || !r.Refused() {
-		t.Errorf("unsetting high: %+v, %v", r, err)
-	}
-	l.want(200, "DELETE", "/api/limits?user=ana", tokenAdmin, "")
 }
 
 func TestHighCanBeRestricted(t *testing.T) {

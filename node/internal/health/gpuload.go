@@ -91,10 +91,7 @@ func (l *GPULoads) Of(token fsm.Token) *fsm.GPULoad {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	load := l.known[token]
-	// Older state versions reject this field.
-	if l.State.View().Version() >= fsm.Version7 {
-		load.Memory = max(load.Memory, l.Peak(token))
-	}
+	load.Memory = max(load.Memory, l.Peak(token))
 	if load != (fsm.GPULoad{}) {
 		return &load
 	}
@@ -104,9 +101,6 @@ func (l *GPULoads) Of(token fsm.Token) *fsm.GPULoad {
 // tell commits the measured load of the local attempts.
 func (l *GPULoads) tell(ctx context.Context) {
 	v := l.State.View()
-	if v.Version() < fsm.Version6 {
-		return
-	}
 	c := &fsm.ReportLoad{Node: l.Self}
 	for a := range v.Open(l.Self) {
 		if load := l.Of(a.Token); load != nil && *load != a.On(l.Self).Load {

@@ -149,14 +149,10 @@ func TestUnifiedMemoryIsTheRunsOwn(t *testing.T) {
 }
 
 // A run that was too short for its load to be counted still reports a peak.
-func TestPeakIsReportedFromItsVersionOn(t *testing.T) {
-	for version, want := range map[int]bool{fsm.Version6: false, fsm.Version7: true} {
-		f := fixture.EmptyReplica(t)
-		f.Must(&fsm.Found{Version: version, Cluster: "c", Name: "lab", Node: fixture.Machine(fixture.NodeA, "a")})
-		l := &GPULoads{State: f.State, Peak: func(fsm.Token) uint64 { return 5 }}
-		if got := l.Of(fsm.Token{Index: 1}); (got != nil && got.Memory == 5) != want {
-			t.Errorf("version %d is told %+v", version, got)
-		}
+func TestPeakIsReportedWithoutALoad(t *testing.T) {
+	l := &GPULoads{Peak: func(fsm.Token) uint64 { return 5 }}
+	if got := l.Of(fsm.Token{Index: 1}); got == nil || got.Memory != 5 {
+		t.Errorf("the load is %+v, want a peak of 5", got)
 	}
 }
 

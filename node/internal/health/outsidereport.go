@@ -136,7 +136,7 @@ func (u *OutsideUsage) Run(ctx context.Context) error {
 			return ctx.Err()
 		}
 		used := u.Outside.takeUsed()
-		if len(used) == 0 || u.View().Version() < fsm.Version18 {
+		if len(used) == 0 {
 			wait = firstOutsideReport
 			continue
 		}

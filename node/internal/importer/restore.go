@@ -49,12 +49,7 @@ func (x *exportedRun) submission(v fsm.View) *fsm.Experiment {
 // withhold records which parts of an exported run other users must not read. Until then, they
 // cannot read any.
 func (m *importing) withhold(ctx context.Context, a *importItem) error {
-	v := m.Member.State().View()
-	switch {
-	case v.Version() < fsm.Version19:
-		a.warn("other users may be unable to read it until you upgrade all machines and repeat the import")
-		return nil
-	case a.run.export.unlisted && a.known == nil:
+	if a.run.export.unlisted && a.known == nil {
 		a.warn("its export does not say where secrets are, so only its owner and administrators can read its files and code")
 	}
 	w := fsm.Withheld{Code: !a.run.export.sharesCode && a.run.export.Run.Spec.Code != "", Output: a.run.spec().Interactive}

@@ -114,7 +114,7 @@ func (o *Originals) compare(ctx context.Context, id trees.ID, t *fsm.Tree, dir s
 func (o *Originals) isSource(t *fsm.Tree, dir string) bool {
 	registered := func(d *fsm.Dataset) bool { return d.Node == o.self && d.Path == dir }
 	return slices.ContainsFunc(o.view().DatasetsOf(t.ID), registered) || localdata.HasMark(dir, t.Mark) ||
-		(t.Mark == "" && localdata.Shared(dir)) // trees of earlier releases have no mark
+		(t.Mark == "" && localdata.Shared(dir)) // trees stored by earlier releases have no mark
 }
 
 // mayAdopt returns an error unless dir is a tree's source, or only the tree's owner can change it.

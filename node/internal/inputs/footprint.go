@@ -18,7 +18,7 @@ func (s *Scans) describe(ctx context.Context, r trees.Result, dir string) fsm.Tr
 		ID: r.ID.String(), Kind: fsm.TreeKind(r.Kind), Owner: r.Owner, Lineage: r.Lineage, Path: dir, Bytes: uint64(r.Bytes), Files: uint64(r.Files),
 	}
 	var mark string
-	if v.Version() >= fsm.Version18 && s.examine(ctx, r.Owner, dir, func() { mark = localdata.Mark(dir) }) == nil {
+	if s.examine(ctx, r.Owner, dir, func() { mark = localdata.Mark(dir) }) == nil {
 		info.Mark = mark
 	}
 	var base trees.ID

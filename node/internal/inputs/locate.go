@@ -49,7 +49,7 @@ func (a *API) find(ctx context.Context, q server.EnvironmentQuery) (server.Found
 func (m *machine) homeOf(ctx context.Context, user string) string {
 	person, err := m.personOf(ctx, user)
 	switch {
-	case err != nil || m.view().Version() < fsm.Version18:
+	case err != nil:
 		return ""
 	case person != nil:
 		return person.Home

@@ -199,7 +199,7 @@ func (m *machine) sourceOf(v fsm.View, tree string) *fsm.Dataset {
 // reportOutdated tells the owner of a dataset that its source differs from this machine's copy.
 func (o *Originals) reportOutdated(ctx context.Context, id trees.ID, cause error) {
 	d := o.sourceOf(o.view(), id.String())
-	if d == nil || o.view().Version() < fsm.Version19 {
+	if d == nil {
 		return
 	}
 	c := o.completion(id)

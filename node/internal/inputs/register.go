@@ -113,7 +113,7 @@ func (s *Scans) intactVersions(ctx context.Context, d *fsm.Dataset, current stri
 	v := s.view()
 	for i, old := range d.Versions {
 		kept := v.TreeUsers(old.Tree) > 0 || len(d.Versions)-i <= idleVersions
-		if v.Version() >= fsm.Version18 && kept && old.Tree != current && s.originals.Intact(ctx, old.Tree) {
+		if kept && old.Tree != current && s.originals.Intact(ctx, old.Tree) {
 			intact = append(intact, old.Tree)
 		}
 	}
@@ -159,9 +159,6 @@ func (s *Scans) registerEnvironment(ctx context.Context, order server.ScanOrder,
 		platform, err := envtree.PlatformOf(ctx, lease.Dir, order.Path, s.opts.Glibc)
 		if err != nil {
 			return r, err
-		}
-		if s.view().Version() < fsm.Version18 {
-			platform.Targets = ""
 		}
 		info.Platform = fsm.Platform(platform)
 		if usage, err := s.cache.Usage(ctx); known && err == nil {

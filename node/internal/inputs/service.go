@@ -82,9 +82,8 @@ func Open(o Options) (*Service, error) {
 	if err != nil {
 		return nil, err
 	}
-	modern := func() bool { return m.view().Version() >= fsm.Version18 }
 	m.cache, err = trees.Open(trees.Config{
-		DataDir: o.DataDir, Account: m.accountOf, MakeRoom: l.space.makeRoom, Modern: modern, Logger: o.Logger,
+		DataDir: o.DataDir, Account: m.accountOf, MakeRoom: l.space.makeRoom, Logger: o.Logger,
 		MinFree: disk.Keep(diskbudget.Input), DiskMeter: o.DiskMeter,
 	})
 	if err != nil {

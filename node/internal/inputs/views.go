@@ -86,7 +86,7 @@ func (w *Views) follow(ctx context.Context) error {
 func (w *Views) needed(v fsm.View) map[viewer]demand {
 	isOriginal := map[string]bool{} // by tree
 	for t, h := range v.TreesOn(w.self) {
-		if h.State == fsm.HolderComplete && sched.NeedsPreparing(v, t) && v.TreeUsers(t.ID) > 0 {
+		if h.State == fsm.HolderComplete && sched.NeedsPreparing(t) && v.TreeUsers(t.ID) > 0 {
 			isOriginal[t.ID] = h.Original
 		}
 	}

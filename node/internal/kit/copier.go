@@ -73,7 +73,7 @@ func (c *Copier) due(v fsm.View, now time.Time) (batches []*fsm.Batch) {
 		}
 		first = first && (n.Removed || !n.Kit || n.ID >= c.Self)
 	}
-	if self := v.Node(c.Self); self == nil || !self.Kit || !lacking || v.Version() < fsm.Version18 {
+	if self := v.Node(c.Self); self == nil || !self.Kit || !lacking {
 		return nil
 	}
 	tried := map[uint64]time.Time{}

@@ -58,9 +58,7 @@ func (d *Cleaner) Run(ctx context.Context) error {
 	d.lean = map[fsm.Token]bool{}
 	for {
 		changed := d.Member.State().Changed()
-		if v := d.Member.State().View(); v.Version() >= fsm.Version6 {
-			d.look(ctx, v)
-		}
+		d.look(ctx, d.Member.State().View())
 		timer := time.NewTimer(measureEvery)
 		select {
 		case <-ctx.Done():

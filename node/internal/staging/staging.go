@@ -87,7 +87,7 @@ func (s *Area) needs(v fsm.View, e *fsm.Experiment, j *job) bool {
 func (s *Area) Measure(ctx context.Context, token fsm.Token) {
 	v := s.State.View()
 	a := v.Attempt(token)
-	if a == nil || a.Rank(s.Self) < 0 || len(a.GPUs) == 0 || v.Version() < fsm.Version18 {
+	if a == nil || a.Rank(s.Self) < 0 || len(a.GPUs) == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second) // the attempt still holds its GPUs

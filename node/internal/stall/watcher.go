@@ -3,7 +3,6 @@ package stall
 import (
 	"cmp"
 	"context"
-	"errors"
 	"log/slog"
 	"slices"
 	"sync"
@@ -284,7 +283,7 @@ func (w *Watcher) handleStall(ctx context.Context, a *fsm.Attempt, e *fsm.Experi
 	case !r.Reported:
 		report := &fsm.ReportStall{Token: a.Token, Quiet: fsm.Duration(quiet), LongestPause: fsm.Duration(r.longestPause())}
 		_, err := w.o.Commit(ctx, fsm.Entry{By: w.o.Self, At: time.Now().UTC(), Command: report})
-		r.Reported = err == nil || errors.Is(err, fsm.ErrNotYet)
+		r.Reported = err == nil
 		if !r.Reported {
 			logger.InfoContext(ctx, "could not report a stall; retrying", "error", err)
 		}

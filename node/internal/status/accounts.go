@@ -34,7 +34,7 @@ func AccountsMessage(a api.Accounts, root bool) message.Message {
 // AccountsAdvice suggests the command that removes root privileges from members' experiments, if
 // they currently have them.
 func AccountsAdvice(v fsm.View) []message.Message {
-	if os.Geteuid() != 0 || v.Version() < fsm.Version5 || v.Accounts().Rule == fsm.AccountOfPerson {
+	if os.Geteuid() != 0 || v.Accounts().Rule == fsm.AccountOfPerson {
 		return nil
 	}
 	return []message.Message{message.New("cluster.accounts_advice")}

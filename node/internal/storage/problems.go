@@ -62,7 +62,7 @@ type watcher struct {
 // look returns the reports that the state lacks. short describes the disk if it is below its floor.
 func (w *watcher) look(v fsm.View, self string, short message.Message, x exposure, now time.Time) (reports []fsm.Command) {
 	n := v.Node(self)
-	if n == nil || v.Version() < fsm.Version18 {
+	if n == nil {
 		return nil
 	}
 	if w.last == nil {

@@ -125,8 +125,8 @@ func (v *Vault) openAll(all iter.Seq[*fsm.Secret], user, project string, key fun
 	return values, failed
 }
 
-// Run shares secrets with machines that have no copy, such as new ones, and seals values that older
-// versions stored in clear text, until ctx is done. Every machine that is able to does this; after
+// Run shares secrets with machines that have no copy, such as new ones, and seals values stored in
+// clear text by earlier releases, until ctx is done. Every machine that is able to does this; after
 // the first, the others find nothing to do.
 func (v *Vault) Run(ctx context.Context) error {
 	for {
@@ -150,7 +150,7 @@ func (v *Vault) Run(ctx context.Context) error {
 func (v *Vault) share(ctx context.Context) error {
 	view := v.State.View()
 	if self := view.Node(v.Self); self != nil && len(self.SealKey) == 0 {
-		// It joined before it knew the cluster supports secrets.
+		// It was registered under a state version without secrets.
 		if err := v.Announce(ctx); err != nil {
 			return err
 		}
@@ -185,7 +185,7 @@ func (v *Vault) sealMailPassword(ctx context.Context) error {
 	view := v.State.View()
 	d := view.Delivery()
 	server, password := channel.CutPassword(d.MailServer)
-	if password == "" || view.Version() < fsm.Version7 {
+	if password == "" {
 		return nil
 	}
 	if self := view.Node(v.Self); self == nil || len(self.SealKey) == 0 {

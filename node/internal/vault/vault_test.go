@@ -1,7 +1,6 @@
 package vault
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -16,11 +15,10 @@ import (
 
 // safes creates vaults for machines that share one state. The first machine founds the cluster.
 type safes struct {
-	t       *testing.T
-	state   *fsm.State
-	version int // state version; defaults to the newest
-	index   uint64
-	log     strings.Builder
+	t     *testing.T
+	state *fsm.State
+	index uint64
+	log   strings.Builder
 }
 
 func (s *safes) commit(_ context.Context, e fsm.Entry) (fsm.Result, error) {
@@ -53,8 +51,7 @@ func (s *safes) add(name string) *Vault {
 	}
 	n := fsm.Node{ID: id.ID(), Name: name, SealKey: key.PublicKey().Bytes()}
 	if s.index == 0 {
-		s.do(&fsm.Found{Version: cmp.Or(s.version, fsm.Newest), Cluster: "c", Name: "lab", Node: fsm.FitNode(n, 1)})
-		s.do(&fsm.Update{Node: n})
+		s.do(&fsm.Found{Version: fsm.Newest, Cluster: "c", Name: "lab", Node: n})
 		s.do(&fsm.Grant{Access: fsm.Access{ID: "j", Kind: fsm.AccessJoin, Secret: []byte("sixteen bytes ok"), Uses: 9}})
 	} else {
 		s.do(&fsm.Admit{Node: n, Access: "j"})
@@ -113,7 +110,7 @@ func TestEveryMachineOpensSecrets(t *testing.T) {
 }
 
 func TestAnEarlierMailPasswordGetsSealed(t *testing.T) {
-	s := &safes{t: t, state: fsm.New(), version: fsm.Version6}
+	s := &safes{t: t, state: fsm.New()}
 	a, b := s.add("a"), s.add("b")
 	server := "smtp://me%40lab:canary%2F%40@mail.example:587"
 	s.do(&fsm.SetDelivery{MailServer: &server})
@@ -123,8 +120,6 @@ func TestAnEarlierMailPasswordGetsSealed(t *testing.T) {
 			t.Fatalf("the state has %+v, want %s; %v", s.state.View().Delivery(), want, err)
 		}
 	}
-	seal(a, server) // older machines read it from there
-	s.do(&fsm.Raise{Version: fsm.Version7})
 	s.do(&fsm.Admit{Node: fsm.Node{ID: "restored", Name: "restored"}, Access: "j"})
 	// It would have no copy itself.
 	seal(&Vault{Self: "restored", State: s.state, Commit: s.commit}, server)

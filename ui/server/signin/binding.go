@@ -147,8 +147,6 @@ func (k known) newName(v fsm.View) (string, error) {
 		why = message.New("api.name_unusable", "name", message.Clip(k.name, 64))
 	case v.NameTaken(name):
 		why = message.New("api.name_taken", "user", name)
-	case v.Version() < fsm.Version17: // it would run as the Unix account of that name
-		why = message.New("api.registration_before_upgrade")
 	default:
 		return name, nil
 	}

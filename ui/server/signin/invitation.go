@@ -15,8 +15,7 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
 
-// invitationPrefix begins the ID of a login code that is an invitation. A node of an older release
-// accepts it as an ordinary login code, and starts only a session.
+// invitationPrefix begins the ID of a login code that is an invitation.
 const invitationPrefix = "invite-"
 
 func isInvitation(a *fsm.Access) bool {

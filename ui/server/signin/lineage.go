@@ -2,7 +2,6 @@ package signin
 
 import (
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 
@@ -23,9 +22,7 @@ func derive(view fsm.View, local, a, credential *fsm.Access) error {
 	switch parent := view.AccessByID(id); {
 	case parent != nil:
 		a.LimitTo(parent)
-		if view.Version() >= fsm.Version5 {
-			a.From = id
-		}
+		a.From = id
 	case credential.Kind == fsm.AccessSession && credential.From == "":
 		a.LimitTo(credential) // too old to record whether it came from a token
 	case id == "", credential == local: // a node's own token works before it is committed
@@ -49,15 +46,6 @@ func (s *Users) RevokeToken(w http.ResponseWriter, r *http.Request) error {
 	view := s.Cluster.State().View()
 	if _, err := s.Commit(w, r, &fsm.Revoke{ID: id}); err != nil {
 		return err
-	}
-	if view.Version() < fsm.Version17 {
-		// This state version retains the descendants, and nodes of older releases accept them.
-		// Revoke children first, so that a repeated request finds the rest.
-		for _, a := range slices.Backward(s.Cluster.State().View().Descendants(id)) {
-			if err := s.followUp(w, r, &fsm.Revoke{ID: a.ID}); err != nil {
-				return err
-			}
-		}
 	}
 	said := revoked(id, view.Descendants(id), s.Cluster.Now())
 	if token := view.AccessByID(id); token != nil && token.Kind == fsm.AccessUser {

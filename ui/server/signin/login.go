@@ -145,9 +145,7 @@ type session struct {
 // startSession stores a session, and gives the browser its cookie.
 func (s *Handlers) startSession(w http.ResponseWriter, r *http.Request, n session) (fsm.Access, error) {
 	text, access := newAccess(fsm.AccessSession, sessionPrefix, n.user, n.role, n.ends)
-	if s.Cluster.State().View().Version() >= fsm.Version5 {
-		access.From = n.from
-	}
+	access.From = n.from
 	if n.with != nil {
 		if err := derive(s.Cluster.State().View(), s.Local, &access, n.with); err != nil {
 			return access, err

@@ -10,8 +10,7 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
 
-// PreviewRemoval returns what RemoveUser would do. It is a route of its own rather than a
-// parameter, so that a node of an older release cannot mistake it for the removal.
+// PreviewRemoval returns what RemoveUser would do.
 func (s *Users) PreviewRemoval(w http.ResponseWriter, r *http.Request) error {
 	name := handler.PathValue(r, "name")
 	view := s.Cluster.State().View()
@@ -35,16 +34,10 @@ func (s *Users) RemoveUser(w http.ResponseWriter, r *http.Request) error {
 	}
 	transfer := &fsm.Transfer{From: name, To: *handler.NFC(new(r.URL.Query().Get("give_to")))}
 	gives := r.URL.Query().Has("give_to")
-	if why := transfer.Refusal(before); gives && before.Version() < fsm.Version18 {
-		return api.NewError(http.StatusConflict, message.New("storage.transfer_too_early"))
-	} else if gives && !why.IsZero() {
+	if why := transfer.Refusal(before); gives && !why.IsZero() {
 		return api.NewError(http.StatusUnprocessableEntity, why, message.Plain("cvlab user list"))
 	}
-	stepwise := before.Version() < fsm.Version17
-	result, err := s.Commit(w, r, &fsm.SetRole{User: name})
-	if stepwise && (err == nil || (result.Code == fsm.NotFound && before.Mentions(name))) {
-		err = s.stopStepwise(w, r, name)
-	}
+	_, err := s.Commit(w, r, &fsm.SetRole{User: name})
 	if err == nil && gives {
 		_, err = s.Propose(w, r, fsm.Entry{By: handler.CallerOf(r).User, At: time.Now(), Command: transfer})
 	}
@@ -56,7 +49,7 @@ func (s *Users) RemoveUser(w http.ResponseWriter, r *http.Request) error {
 	removal.Running = after.Running
 	removal.CancelCommand = after.CancelCommand
 	out := api.MessageAnswer{Removal: removal}
-	out.Message = out.Codes.Say("message", describeRemoval(name, removal, stepwise, transfer.To))
+	out.Message = out.Codes.Say("message", describeRemoval(name, removal, transfer.To))
 	return handler.Answer(w, http.StatusOK, out)
 }
 
@@ -81,23 +74,7 @@ func removalOf(v fsm.View, name string, now time.Time) *api.UserRemoval {
 	return x
 }
 
-// stopStepwise uses several log entries to do what SetRole does in one since fsm.Version17.
-// After a failure, repeating the request completes the rest.
-func (s *Users) stopStepwise(w http.ResponseWriter, r *http.Request, name string) error {
-	view := s.Cluster.State().View()
-	commands := view.ActivityOf(name, s.Cluster.Now()).Stop(name)
-	if p := view.Person(name); p != nil && p.SignsInAs != "" && !p.Blocked {
-		commands = append(commands, &fsm.SetPerson{Name: name, Blocked: new(true)})
-	}
-	for _, c := range commands {
-		if err := s.followUp(w, r, c); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func describeRemoval(name string, x *api.UserRemoval, stepwise bool, recipient string) message.Message {
+func describeRemoval(name string, x *api.UserRemoval, recipient string) message.Message {
 	said := []message.Message{message.New("api.user_removed", "user", name)}
 	if len(x.Shells) > 0 {
 		said = append(said, message.New("api.removal_shells", "experiments", handler.FormatIDs(x.Shells)))
@@ -116,9 +93,6 @@ func describeRemoval(name string, x *api.UserRemoval, stepwise bool, recipient s
 	}
 	if x.Owned != nil {
 		said = append(said, describeOwned(name, x.Owned, recipient)...)
-	}
-	if len(x.Running) > 0 && stepwise {
-		said = append(said, message.New("api.removal_before_upgrade"))
 	}
 	if len(x.Running) > 0 {
 		said = append(said, message.New("api.removal_running", "experiments", handler.FormatIDs(x.Running), "command", x.CancelCommand))

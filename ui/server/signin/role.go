@@ -31,7 +31,7 @@ func (s *Users) changeRole(w http.ResponseWriter, r *http.Request, name string, 
 	pinned := false
 	switch person := view.Person(name); {
 	case view.IdentityProvider() == nil || !hasIdentity(person) || person.Blocked:
-	case isUserRule(rule) && view.Version() >= fsm.Version17:
+	case isUserRule(rule):
 		// The rule comes first, so that a sign-in between the two entries gets the new role.
 		if err := s.prependRule(w, r, *view.IdentityProvider(), rule); err != nil {
 			return err
@@ -39,8 +39,7 @@ func (s *Users) changeRole(w http.ResponseWriter, r *http.Request, name string, 
 		said = append(said, message.New("api.role_rule_added", "rule", name+"="+string(role)))
 		pinned = true
 	default:
-		// The name would be read as an address or a group. Or there may be older nodes, which match
-		// it against the name at the provider, which anyone may be able to choose.
+		// The name would be read as an address or a group.
 		said = append(said, message.New("api.role_until_sign_in"))
 	}
 	switch result, err := s.Commit(w, r, &fsm.SetRole{User: name, Role: role}); {

@@ -135,7 +135,7 @@ func (w *Watcher) PublishLast(ctx context.Context, token fsm.Token, rights *acco
 	p := &publisher{Options: w.o, token: token, rights: rights, kept: w.kept(token)}
 	p.readJournal(ctx)
 	w.o.Replica.AwaitAttempt(ctx, token)
-	p.late = rebooted && w.o.Replica.View().Version() >= fsm.Version17
+	p.late = rebooted
 	reading, stop := context.WithTimeout(ctx, FinalTimeout)
 	defer stop()
 	p.look(ctx, reading, true)
@@ -268,7 +268,7 @@ func (p *publisher) announcement(ctx context.Context, run *archive.RunDir, at st
 // tryPublish reads one candidate and proposes it. It says whether the look is done: with this one, or with all of them.
 func (p *publisher) tryPublish(ctx, reading context.Context, run *archive.RunDir, a *fsm.Attempt, c candidate) bool {
 	at, begun := c.path, time.Now()
-	if p.kept.Sum = archive.SumSHA256; p.Archive != nil && p.Replica.View().Version() >= fsm.Version5 {
+	if p.kept.Sum = archive.SumSHA256; p.Archive != nil {
 		p.kept.Sum = p.Archive.SumContent
 	}
 	files, err := p.kept.Read(reading, run, at)
@@ -376,13 +376,10 @@ func (p *publisher) between() time.Duration {
 	return max(MinInterval, time.Duration(float64(p.size)/copyRate*float64(time.Second)))
 }
 
-// written says when a program has finished writing a checkpoint that was whole at a time; zero if the cluster cannot note it yet. Files that were
+// written says when a program has finished writing a checkpoint that was whole at a time. Files that were
 // copied with the date of their originals are older than the run.
 func (p *publisher) written(run *archive.RunDir, files []archive.ManifestFile, whole time.Time) time.Time {
 	v := p.Replica.View()
-	if v.Version() < fsm.Version4 {
-		return time.Time{}
-	}
 	var last time.Time
 	for _, f := range files {
 		if info, err := run.Stat(f.Path); err == nil && info.ModTime().After(last) {

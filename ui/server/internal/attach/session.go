@@ -127,9 +127,6 @@ const auditTime = 4 * time.Second
 // audit records an access in the cluster's audit log. If the cluster cannot commit, owners still
 // get into their own runs, but administrators do not enter other users' runs unrecorded.
 func (s *Handlers) audit(w http.ResponseWriter, r *http.Request, e *fsm.Experiment, access *fsm.RecordAccess) error {
-	if s.View(r).Version() < fsm.Version17 {
-		return nil
-	}
 	ctx, cancel := context.WithTimeout(r.Context(), auditTime)
 	defer cancel()
 	user := handler.CallerOf(r).User

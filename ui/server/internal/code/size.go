@@ -18,7 +18,7 @@ const measureTimeout = 3 * time.Second
 func (s *Service) Measure(r *http.Request, spec *fsm.Spec) {
 	v := s.View(r)
 	spec.CodeBytes, spec.CodeShared = 0, 0
-	if spec.Code == "" || v.Version() < fsm.Version17 {
+	if spec.Code == "" {
 		return
 	}
 	previous := v.LatestCode(handler.CallerOf(r).User, spec.ProjectName())

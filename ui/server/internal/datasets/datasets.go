@@ -184,7 +184,7 @@ func (s *Handlers) Sync(w http.ResponseWriter, r *http.Request) error {
 			}
 		}
 	}
-	return s.change(w, r, &fsm.WantTree{Tree: c.version.Tree, Nodes: c.nodes, Requested: true, Admin: isAdmin(r), Local: v.Version() >= fsm.Version19})
+	return s.change(w, r, &fsm.WantTree{Tree: c.version.Tree, Nodes: c.nodes, Requested: true, Admin: isAdmin(r), Local: true})
 }
 
 // Pin makes machines keep a dataset's current version.

@@ -50,7 +50,7 @@ func (s *Handlers) hiddenOn(r *http.Request, in fsm.Input, machine string) strin
 	} else if in.Dataset.Owner != user {
 		nodes = slices.Sorted(maps.Keys(s.Trees.Online()))
 	}
-	mustRespond := in.Dataset.Owner != user && s.View(r).Version() >= fsm.Version18
+	mustRespond := in.Dataset.Owner != user
 	differs := s.Trees.Differs(r.Context(), nodes, user, in)
 	for _, node := range nodes {
 		if other, responded := differs[node]; other || (!responded && mustRespond) {

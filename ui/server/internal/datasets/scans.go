@@ -111,10 +111,6 @@ func (s *Handlers) locate(v fsm.View, machine, dir string) (node, clean string, 
 }
 
 func (s *Handlers) start(w http.ResponseWriter, r *http.Request, node string, order ScanOrder) (err error) {
-	v := s.View(r)
-	if v.Version() < fsm.Version17 {
-		return api.NewError(http.StatusConflict, message.New("input.needs_version"))
-	}
 	if s.Trees == nil {
 		return noCache()
 	}

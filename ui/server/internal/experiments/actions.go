@@ -78,9 +78,6 @@ func (s *Handlers) change(w http.ResponseWriter, r *http.Request, b api.BulkRequ
 		if err := s.prepareProjectMove(r, edit); err != nil {
 			return err
 		}
-		if err := s.editForOlder(edit); err != nil {
-			return err
-		}
 	}
 	res, err := s.Commit(w, r, c)
 	if err != nil {
@@ -187,28 +184,6 @@ func (s *Handlers) command(b api.BulkRequest, ids []uint64, user string) (fsm.Co
 		return s.Cluster.State().View().Move(ids, fsm.Where(b.Move.To), b.Move.Before), nil
 	}
 	return nil, api.NewError(http.StatusBadRequest, message.New("api.action_unknown", "action", message.Clip(b.Action, 50)), message.New("api.actions"))
-}
-
-// editForOlder emulates an edit for a cluster with an older state version: this node checks the
-// ETag and computes the tags from its own replica. Two concurrent changes can still race there. A
-// change to several experiments is left as is, and is rejected with the reason.
-func (s *Handlers) editForOlder(c *fsm.Annotate) error {
-	v := s.Cluster.State().View()
-	if v.Version() >= fsm.Version6 || len(c.Experiments) != 1 {
-		return nil
-	}
-	e := v.Experiment(c.Experiments[0])
-	if e == nil {
-		return nil
-	}
-	if c.Seen != "" && c.Seen != e.EditTag() {
-		return handler.ChangedMeanwhile()
-	}
-	c.Tags = handler.Retagged(c.Tags, e.Tags, c.AddTags, c.RemoveTags)
-	c.Seen = ""
-	c.AddTags = nil
-	c.RemoveTags = nil
-	return nil
 }
 
 // restrictToRights restricts a command to the places and priorities that the caller may use, or

@@ -18,8 +18,7 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
 
-// DeleteCheckpoints deletes the checkpoints of runs on all machines, except for the best ones. It
-// has its own route so that an older server cannot take the request for one that deletes all files.
+// DeleteCheckpoints deletes the checkpoints of runs on all machines, except for the best ones.
 func (s *Handlers) DeleteCheckpoints(w http.ResponseWriter, r *http.Request, q api.DeleteCheckpointsRequest) error {
 	ids, err := s.selected(r, api.BulkRequest{IDs: q.IDs, Select: q.Select})
 	if err != nil {
@@ -27,9 +26,6 @@ func (s *Handlers) DeleteCheckpoints(w http.ResponseWriter, r *http.Request, q a
 	}
 	v := s.View(r)
 	caller := handler.CallerOf(r)
-	if v.Version() < fsm.Version19 {
-		return api.NewError(http.StatusConflict, message.New("files.needs_version"))
-	}
 	d := &checkpointDeletion{
 		Picker:   pick.Picker{View: v, Charts: s.Charts, Files: s.Gate.ForUser(caller.User, handler.IsAdmin(v, caller))},
 		rankings: analysis.ProjectRankings(v), users: v.UnfinishedUsers(), isSelection: q.Select != nil,

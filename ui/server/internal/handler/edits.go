@@ -55,22 +55,6 @@ func tagsOf(given *[]string) ([]string, error) {
 	return tags, nil
 }
 
-func ChangedMeanwhile() error {
-	return api.NewError(http.StatusPreconditionFailed, message.New("state.changed_meanwhile"), message.New("api.read_before_edit"))
-}
-
-// Retagged returns all tags after a change, or nil if they are unchanged.
-func Retagged(set *[]string, had, add, remove []string) *[]string {
-	if len(add)+len(remove) == 0 {
-		return set
-	}
-	if set != nil {
-		had = *set
-	}
-	tags := fsm.Retag(had, add, remove)
-	return &tags
-}
-
 // NFC normalizes a name to NFC. macOS decomposes Hangul and accents, so names that look identical
 // would otherwise differ.
 func NFC(name *string) *string {

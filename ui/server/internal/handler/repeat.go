@@ -31,9 +31,6 @@ func digestOf(r *http.Request) []byte {
 // repeated responds with the original result, which the replica has applied.
 func (s *Base) Repeatable(h func(http.ResponseWriter, *http.Request) error, repeated func(http.ResponseWriter, *http.Request, fsm.Result) error) func(http.ResponseWriter, *http.Request) error {
 	return func(w http.ResponseWriter, r *http.Request) error {
-		if s.View(r).Version() < fsm.Version19 {
-			return h(w, r)
-		}
 		body, err := ReadJSON(r)
 		if err != nil {
 			return err

@@ -116,7 +116,7 @@ func (s *Handlers) Remove(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	remove := &fsm.Remove{Node: n.ID, Off: d.Off}
-	if started > 0 && s.View(r).Version() >= fsm.Version18 {
+	if started > 0 {
 		remove.Silent = fsm.Duration(s.Live.Silence(r.Context(), n.ID))
 	}
 	if _, err := s.Commit(w, r, remove); err != nil {

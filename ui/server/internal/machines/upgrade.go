@@ -106,12 +106,9 @@ func (s *Handlers) ReplaceProgram(w http.ResponseWriter, r *http.Request) error 
 	if of.Obstacle != "" || of.Prepared == nil {
 		return api.NewError(http.StatusConflict, message.Plain(of.Obstacle))
 	}
-	// A state version that predates upgrade entries does not record them.
 	told := &fsm.Upgrade{Version: of.Prepared.Version, Nodes: []string{n.ID}}
-	if err := fsm.Fit(told, s.Cluster.State().View().Version()); err == nil {
-		if _, err := s.Commit(w, r, told); err != nil {
-			return err
-		}
+	if _, err := s.Commit(w, r, told); err != nil {
+		return err
 	}
 	if of, err = s.Programs.Replace(r.Context(), n.ID, step.Program); err != nil {
 		return s.programError(r, err)

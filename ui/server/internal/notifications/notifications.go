@@ -187,10 +187,9 @@ func (s *Handlers) PatchDelivery(w http.ResponseWriter, r *http.Request, q api.D
 	return handler.Answer(w, http.StatusOK, api.MessageAnswer{})
 }
 
-// sealMailPassword keeps the password out of the log, unless an older node may need it to send
-// email.
+// sealMailPassword keeps the password out of the log.
 func (s *Handlers) sealMailPassword(c *fsm.SetDelivery) (err error) {
-	if c.MailServer == nil || s.Cluster.State().View().Version() < fsm.Version7 {
+	if c.MailServer == nil {
 		return nil
 	}
 	server, password := channel.CutPassword(*c.MailServer)

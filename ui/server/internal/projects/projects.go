@@ -124,9 +124,6 @@ func (s *Handlers) Patch(w http.ResponseWriter, r *http.Request, p api.ProjectPa
 	if c.Seen, err = handler.SeenTag(r); err != nil {
 		return err
 	}
-	if err := s.editProjectForOlder(r, c); err != nil {
-		return err
-	}
 	if p.Metric != nil {
 		if err := handler.CheckText("metric", *p.Metric, fsm.MaxMetricName); err != nil {
 			return err
@@ -324,23 +321,6 @@ func (p *summary) rank() {
 		ofOwner := analysis.RankingOf(p.presenter.View.Scoring(p.presenter.View.Scope(p.Name, open.User)), p.experiments)
 		p.Sweep = new(results.SweepOf(p.presenter, open, ofOwner))
 	}
-}
-
-// editProjectForOlder emulates an edit for a cluster with an older state version: this node checks
-// the ETag and computes the tags from its own replica.
-func (s *Handlers) editProjectForOlder(r *http.Request, c *fsm.SetProject) error {
-	if s.View(r).Version() >= fsm.Version6 {
-		return nil
-	}
-	p := s.settingsOf(r, c.Name)
-	if c.Seen != "" && c.Seen != p.EditTag() {
-		return handler.ChangedMeanwhile()
-	}
-	c.Tags = handler.Retagged(c.Tags, p.Tags, c.AddTags, c.RemoveTags)
-	c.Seen = ""
-	c.AddTags = nil
-	c.RemoveTags = nil
-	return nil
 }
 
 // settingsOf returns a project's user-supplied settings, or an empty project if there are none.

@@ -16,7 +16,7 @@ import (
 func (s *Handlers) scorer(r *http.Request, project string) string {
 	v := s.Cluster.State().View()
 	caller := handler.CallerOf(r)
-	if project != fsm.SharedProject || v.Version() < fsm.Version19 || handler.IsAdmin(v, caller) {
+	if project != fsm.SharedProject || handler.IsAdmin(v, caller) {
 		return ""
 	}
 	return caller.User

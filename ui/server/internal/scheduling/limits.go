@@ -110,7 +110,7 @@ func (s *Handlers) PatchLimit(w http.ResponseWriter, r *http.Request, q api.Limi
 	if err != nil {
 		return err
 	}
-	c := &fsm.SetLimit{Limit: fsm.Limit{Subject: subject, GPUs: q.GPUs, Waiting: q.Waiting, Disk: q.Disk, Urgent: q.Urgent, High: q.High}, Unset: knownLimits(s.View(r), q.Unset)}
+	c := &fsm.SetLimit{Limit: fsm.Limit{Subject: subject, GPUs: q.GPUs, Waiting: q.Waiting, Disk: q.Disk, Urgent: q.Urgent, High: q.High}, Unset: q.Unset}
 	if q.GPUs == nil && q.Waiting == nil && q.Disk == nil && q.Urgent == nil && q.High == nil && len(q.Unset) == 0 {
 		return api.NewError(http.StatusBadRequest, message.New("api.no_change"), message.New("api.limit_fields"))
 	}
@@ -127,16 +127,10 @@ func (s *Handlers) RemoveLimit(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if _, err := s.Commit(w, r, &fsm.SetLimit{Limit: fsm.Limit{Subject: subject}, Unset: knownLimits(s.View(r), fsm.LimitFields())}); err != nil {
+	if _, err := s.Commit(w, r, &fsm.SetLimit{Limit: fsm.Limit{Subject: subject}, Unset: fsm.LimitFields()}); err != nil {
 		return err
 	}
 	return handler.Done(w, message.New("api.limit_removed", "limit", subject.Whose()))
-}
-
-// knownLimits removes the names of limits that the cluster's state version lacks. Those cannot be
-// set, and a command that unsets one is rejected.
-func knownLimits(v fsm.View, names []string) []string {
-	return slices.DeleteFunc(names, func(name string) bool { return name == fsm.LimitHigh && v.Version() < fsm.Version17 })
 }
 
 // limitSubject returns the subject of a limit. A forgotten name must not change the limit for

@@ -27,12 +27,12 @@ type Handlers struct {
 }
 
 func (s *Handlers) Settings(w http.ResponseWriter, r *http.Request) error {
-	v := s.View(r)
-	in := v.Scheduling()
+	in := s.View(r).Scheduling()
 	return handler.Answer(w, http.StatusOK, api.Scheduling{
-		Order: string(in.Order), Packing: in.Packing, Available: v.Version() >= fsm.Version7,
-		TimeSlicing: in.TimeSlicing, MinSlice: time.Duration(in.MinSlice).Seconds(), TimeSlicingAvailable: v.Version() >= fsm.Version17,
-		AvoidOutside: in.AvoidOutside, AvoidOutsideAvailable: v.Version() >= fsm.Version18,
+		Order: string(in.Order), Packing: in.Packing, AvoidOutside: in.AvoidOutside,
+		TimeSlicing: in.TimeSlicing, MinSlice: time.Duration(in.MinSlice).Seconds(),
+		// Without these, the web UI of release 23094862 disables the settings.
+		Available: true, TimeSlicingAvailable: true, AvoidOutsideAvailable: true,
 	})
 }
 
@@ -67,10 +67,7 @@ func (s *Handlers) Shares(w http.ResponseWriter, r *http.Request) error {
 
 // rates returns the factors by which fair share currently charges GPU time.
 func rates(v fsm.View) api.Rates {
-	r := api.Rates{Resumable: 1, High: 1}
-	if v.Version() >= fsm.Version17 {
-		r.High = fsm.HighRate / 100.0
-	}
+	r := api.Rates{Resumable: 1, High: fsm.HighRate / 100.0}
 	if v.Scheduling().TimeSlicing {
 		r.Resumable = fsm.ResumableRate / 100.0
 	}

@@ -91,14 +91,6 @@ func (s *Handlers) mayTake(v fsm.View, user string, f fsm.EarlierFile) error {
 	return nil
 }
 
-// maySearch rejects a search if the cluster has machines with an older binary.
-func maySearch(v fsm.View, s *fsm.Spec) error {
-	if s.Search == nil || v.Version() >= fsm.Version8 {
-		return nil
-	}
-	return api.NewError(http.StatusConflict, message.New("search.needs_version", "needed", fsm.Version8, "now", v.Version()), message.New("search.hint_upgrade"))
-}
-
 // withExamples returns a spec in which the first trials of a search have the values that they would
 // get, and the number of experiments that a preview shows.
 func withExamples(v fsm.View, s *fsm.Spec) (*fsm.Spec, int) {

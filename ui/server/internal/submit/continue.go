@@ -28,8 +28,6 @@ func errNeedsOriginal() error {
 func mayContinue(v fsm.View, r *http.Request, e *fsm.Experiment) error {
 	user := handler.CallerOf(r).User
 	switch why := v.CannotContinue(user, e); {
-	case v.Version() < fsm.Version19:
-		return api.NewError(http.StatusConflict, message.New("continue.needs_version"))
 	case e.User != user:
 		return api.NewError(http.StatusForbidden, why)
 	case !why.IsZero():
@@ -45,9 +43,7 @@ func (s *Handlers) continueRun(r *http.Request, e *fsm.Experiment, made *spec.Re
 	if err := mayContinue(v, r, e); err != nil {
 		return nil, err
 	}
-	if _, err := s.prepareResume(r, &made.Spec); err != nil { // for its on_resume and fingerprint
-		return nil, err
-	}
+	s.prepareResume(r, &made.Spec) // for its on_resume and fingerprint
 	ancestors := v.Ancestors(&fsm.Attempt{Experiment: e.ID, Number: e.Attempts + 1})
 	why := cannotResume(v, e, made)
 	if why.IsZero() && needsCheckpoint(&made.Spec) && !mayHaveCheckpoint(r.Context(), s.Gate.ForJob(e.User), v, ancestors) {

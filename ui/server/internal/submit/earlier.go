@@ -55,16 +55,9 @@ func (s *Handlers) resolveEarlierFiles(r *http.Request, submitted *fsm.Spec, res
 // sweep does not, because some of its runs may fail.
 func (c *chooser) chooseOrDefer(ctx context.Context, s *fsm.Spec, f fsm.EarlierFile) (fsm.EarlierFile, error) {
 	source := c.View.Experiment(f.Experiment)
-	mayDefer := c.View.Version() >= fsm.Version19
 	isAwaited := slices.Contains(slices.Concat(s.After, s.AfterAny, s.AfterFailure), source.ID)
 	if !source.Status.Ended() && !f.BestRun && !isAwaited {
 		s.After = append(slices.Clone(s.After), source.ID)
-	}
-	if !mayDefer {
-		if f.IsExact() && !source.Status.Ended() {
-			return f, nil
-		}
-		return c.choose(ctx, f)
 	}
 	// After a failure, --after starts the run only once a retry of the source has completed.
 	awaitsRetry := slices.Contains(s.After, source.ID) && source.Outcome() != fsm.Completed
@@ -104,12 +97,11 @@ func (c *chooser) chooseFinal(ctx context.Context, f fsm.EarlierFile) (fsm.Earli
 	return chosen, err
 }
 
-// dropReasons removes the reasons that must not be stored: all of them in a cluster that does not
-// accept them yet, and those that would show a private project's results in another project.
+// dropReasons removes the reasons that would show a private project's results in another project.
 func dropReasons(v fsm.View, s *fsm.Spec) {
 	s.Files = slices.Clone(s.Files)
 	for i, f := range s.Files {
-		if v.Version() < fsm.Version17 || isPrivateSource(v, s, f) {
+		if isPrivateSource(v, s, f) {
 			s.Files[i].Reason = message.Message{}
 		}
 	}

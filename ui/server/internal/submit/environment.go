@@ -72,8 +72,8 @@ func (s *Handlers) resolveSource(r *http.Request, made *spec.Result, snapshots *
 	if !ok || !caller.Role.Allows(fsm.Member) {
 		return nil, nil
 	}
-	if v.Version() < fsm.Version18 || s.Environments == nil {
-		return nil, api.NewError(http.StatusConflict, message.New("source.needs_version"))
+	if s.Environments == nil {
+		return nil, api.NewError(http.StatusNotImplemented, message.New("cache.unsupported"))
 	}
 	n := v.FindNode(machine)
 	if n == nil || n.Removed {

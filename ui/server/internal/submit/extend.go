@@ -69,9 +69,6 @@ func mayExtend(v fsm.View, e *fsm.Experiment, s *fsm.Spec) error {
 	if s.Search == nil {
 		return api.NewError(http.StatusConflict, message.New("search.no_search", "experiment", e.ID), message.New("search.hint_no_search"))
 	}
-	if v.Version() < fsm.Version17 {
-		return api.NewError(http.StatusConflict, message.New("search.extend_needs_version", "needed", fsm.Version17, "now", v.Version()))
-	}
 	for _, f := range s.Files {
 		if source := v.Experiment(f.Experiment); source != nil && source.FilesDeleted != nil {
 			return pick.Unusable(present.FilesDeleted(source))

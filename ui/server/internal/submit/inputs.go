@@ -25,12 +25,6 @@ import (
 func resolveInputs(v fsm.View, user string, s *fsm.Spec, snapshots []string, old *fsm.Spec) ([]api.Problem, error) {
 	search := !slices.Contains(s.LocalData, spec.NoLocalData)
 	s.LocalData = slices.DeleteFunc(slices.Clone(s.LocalData), func(dir string) bool { return dir == spec.NoLocalData })
-	if v.Version() < fsm.Version17 {
-		if len(s.Inputs)+len(s.LocalData) > 0 {
-			return nil, api.NewError(http.StatusConflict, message.New("input.needs_version"))
-		}
-		return nil, nil
-	}
 	s.Inputs = slices.Clone(s.Inputs)
 	for i, in := range s.Inputs {
 		if in.Kind != fsm.TreeDataset {
@@ -235,7 +229,7 @@ func placeLocalData(v fsm.View, user string, s *fsm.Spec) (warnings []api.Proble
 		taken[name] = true
 		warnings = append(warnings, api.NewProblem("", message.New("input.local", "path", dir), message.New("input.hint_register", "name", name, "path", cmdline.ShellWord(dir))))
 	}
-	if v.Version() >= fsm.Version18 && len(places) > 0 {
+	if len(places) > 0 {
 		s.Places = places
 	}
 	return warnings

@@ -27,9 +27,6 @@ func (s *Handlers) Like(w http.ResponseWriter, r *http.Request, body api.LikeReq
 		return errNeedsOriginal()
 	}
 	v := s.View(r)
-	if v.Version() < fsm.Version17 {
-		return api.NewError(http.StatusConflict, message.New("like.needs_version"))
-	}
 	e, old, err := s.original(r, &q)
 	if err != nil {
 		return err

@@ -17,16 +17,10 @@ import (
 
 // prepareResume completes the options of a submission that concern its later attempts, and returns
 // warnings about them.
-func (s *Handlers) prepareResume(r *http.Request, made *fsm.Spec) (warnings []api.Problem, err error) {
+func (s *Handlers) prepareResume(r *http.Request, made *fsm.Spec) (warnings []api.Problem) {
 	v := s.View(r)
 	user := handler.CallerOf(r).User
 	made.Fingerprint = ""
-	if v.Version() < fsm.Version18 {
-		if made.NeedsKit() && made.Environment != "" {
-			return nil, api.NewError(http.StatusConflict, message.New("kit.environment_needs_version"))
-		}
-		return warnPauses(v, user, made), nil
-	}
 	if made.OnResume == "" && !made.NeedsKit() && !made.Interactive {
 		made.OnResume = v.Defaults(made.ProjectName(), user).OnResume
 	}
@@ -34,7 +28,7 @@ func (s *Handlers) prepareResume(r *http.Request, made *fsm.Spec) (warnings []ap
 		made.OnResume = ""
 	}
 	if made.Interactive {
-		return nil, nil
+		return nil
 	}
 	files := map[string]string{}
 	if made.Code != "" {
@@ -52,12 +46,12 @@ func (s *Handlers) prepareResume(r *http.Request, made *fsm.Spec) (warnings []ap
 			warnings = append(warnings, api.NewProblem("", message.New("resume.outside", "path", name), message.New("resume.hint_outside", "path", cmdline.ShellWord(path.Base(name)))))
 		}
 	}
-	return append(warnings, warnPauses(v, user, made)...), nil
+	return append(warnings, warnPauses(v, user, made)...)
 }
 
 // warnPauses warns if a submission is declared resumable but will never be paused.
 func warnPauses(v fsm.View, user string, s *fsm.Spec) []api.Problem {
-	if s.Resumable == nil || !*s.Resumable || v.Version() < fsm.Version17 {
+	if s.Resumable == nil || !*s.Resumable {
 		return nil
 	}
 	b := v.NextBatch(user, s, 1)

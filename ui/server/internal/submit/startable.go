@@ -51,7 +51,7 @@ func (s *Handlers) warnUnstartable(r *http.Request, made *fsm.Spec) []api.Proble
 	v := s.View(r)
 	caller := handler.CallerOf(r)
 	q, absent := prerequisite(made)
-	if absent.IsZero() || s.Environments == nil || v.Version() < fsm.Version18 || !caller.Role.Allows(fsm.Member) {
+	if absent.IsZero() || s.Environments == nil || !caller.Role.Allows(fsm.Member) {
 		return nil
 	}
 	q.User = caller.User

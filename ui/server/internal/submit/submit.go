@@ -92,7 +92,7 @@ func addedOf(made *spec.Result, scan *api.Scan, more []api.Problem) api.Added {
 // form.
 func (s *Handlers) submit(w http.ResponseWriter, r *http.Request, key string, c *fsm.Submit, out api.Added, hasLists bool) error {
 	view := s.View(r)
-	if err := cmp.Or(maySearch(view, &c.Spec), datasetsInRun(&c.Spec)); err != nil {
+	if err := datasetsInRun(&c.Spec); err != nil {
 		return err
 	}
 	waitForArrays(view, &c.Spec)
@@ -114,14 +114,11 @@ func (s *Handlers) submit(w http.ResponseWriter, r *http.Request, key string, c 
 	lowered := lowerPriority(s.View(r), r, &c.Spec)
 	out.Warnings = append(out.Warnings, present.WarnPreemption(view, s.NowOf(view), user, &c.Spec)...)
 	out.Warnings = append(out.Warnings, present.WarnNotify(view, c.Spec.Notify...)...)
-	resumeWarnings, err := s.prepareResume(r, &c.Spec)
-	if err != nil {
-		return err
-	}
+	resumeWarnings := s.prepareResume(r, &c.Spec)
 	blocked := s.warnUnstartable(r, &c.Spec)
 	c.Spec.Unstartable = len(blocked) > 0
 	out.Warnings = slices.Concat(blocked, out.Warnings, resumeWarnings)
-	c.Spec.Followed = r.Header.Get(api.HeaderFollowed) == "1" && s.View(r).Version() >= fsm.Version5
+	c.Spec.Followed = r.Header.Get(api.HeaderFollowed) == "1"
 	res, err := s.Propose(w, r, fsm.Entry{By: user, At: time.Now(), Key: key, Command: c})
 	if err != nil {
 		return err
@@ -196,9 +193,6 @@ func (s *Handlers) Preview(w http.ResponseWriter, r *http.Request) error {
 	if err := s.resolveEarlierFiles(r, &made.Spec, nil); err != nil {
 		return err
 	}
-	if err := maySearch(s.View(r), &made.Spec); err != nil {
-		return err
-	}
 	s.applyDefault(r, &made.Spec, q.EnvironmentSnapshots)
 	var blocked []api.Problem
 	if _, _, copied := spec.EnvironmentSource(made.Spec.Environment); !copied && len(q.EnvironmentSnapshots) == 0 && !pending {
@@ -216,10 +210,7 @@ func (s *Handlers) Preview(w http.ResponseWriter, r *http.Request) error {
 
 // preview responds with what made would create. blocked says why no machine could start it.
 func (s *Handlers) preview(w http.ResponseWriter, r *http.Request, q api.AddRequest, kit *kitinfo.Inventory, made *spec.Result, restricted, blocked []api.Problem) error {
-	resumeWarnings, err := s.prepareResume(r, &made.Spec)
-	if err != nil {
-		return err
-	}
+	resumeWarnings := s.prepareResume(r, &made.Spec)
 	limited := slices.Concat(restricted, lowerPriority(s.View(r), r, &made.Spec), warnOverLimit(s.View(r), r, &made.Spec, made.Count), resumeWarnings, warnRestarting(made))
 	shown := spec.Hidden(&made.Spec, 0)
 	out := api.Preview{
@@ -240,6 +231,7 @@ func (s *Handlers) preview(w http.ResponseWriter, r *http.Request, q api.AddRequ
 	shown, count := withExamples(s.View(r), shown)
 	for i := range count {
 		item := api.PreviewItem{Ordinal: i, Params: api.Params(shown.Params(i))}
+		var err error
 		if item.Config, err = present.Config(shown, i, made.Spec.Device.Kind == fsm.DeviceCPU); err != nil {
 			return err
 		}
@@ -341,10 +333,6 @@ func parseAdd(v fsm.View, q api.AddRequest, kit *kitinfo.Inventory) (*spec.Resul
 	made, err := spec.Make(r, kit)
 	if err != nil {
 		return nil, handler.SpecProblem(http.StatusBadRequest, err)
-	}
-	if len(made.Spec.Exported) > 0 && v.Version() < fsm.Version18 {
-		made.Spec.Exported = nil
-		made.Warnings = append(made.Warnings, spec.Problem{Message: message.New("source.exported_needs_version")})
 	}
 	if len(made.Unknown) > 0 && !q.Hold && (q.Code != "" || sameKitEverywhere(v, len(made.Filled) > 0)) {
 		return nil, handler.SpecProblem(http.StatusUnprocessableEntity, &spec.Error{Problems: made.Unknown})

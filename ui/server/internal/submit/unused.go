@@ -23,9 +23,5 @@ func (s *Handlers) warnUnused(r *http.Request, made *fsm.Spec, warnings []api.Pr
 	if made.Code == "" && spec.HasCommand(made.Config) {
 		made.Unused = nil
 	}
-	if s.View(r).Version() < fsm.Version18 {
-		made.Unused = nil
-		made.ReadsConfig = false
-	}
 	return warnings
 }

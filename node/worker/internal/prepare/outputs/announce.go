@@ -26,14 +26,14 @@ func (h *Hook) announce(a *fsm.Attempt, p places.Place, written, removed string)
 		original = t.Path
 	}
 	var changes []message.Message
-	if written != "" && v.Version() >= fsm.Version18 {
+	if written != "" {
 		command := []string{"cvlab", "get", strconv.FormatUint(a.Experiment, 10), p.Kept + "/.", "-o", original}
 		if rank := a.Rank(h.Replica.ID()); rank > 0 {
 			command = append(command, "--rank", strconv.Itoa(rank))
 		}
 		changes = append(changes, message.New("layer.moved", "dataset", p.Dataset, "example", written, "command", cmdline.QuoteWords(command)))
 	}
-	if removed != "" && v.Version() >= fsm.Version19 {
+	if removed != "" {
 		changes = append(changes, message.New("layer.not_removed", "dataset", p.Dataset, "example", removed, "path", cmdline.ShellWord(original)))
 	}
 	return h.Remark(a, func(r *outcome.Remarks) { r.Changes = append(r.Changes, changes...) })

@@ -36,9 +36,7 @@ func (h *Hook) addArguments(ctx context.Context, o hook.Request, res *start) err
 	if err != nil {
 		return err
 	}
-	if v.Version() >= fsm.Version19 { // for backUp
-		res.inherited.output = h.outputEnds(ctx, res.inherited.from)
-	}
+	res.inherited.output = h.outputEnds(ctx, res.inherited.from) // for backUp
 	facts := &res.inherited.facts
 	return o.Job.Account.Try(func() error {
 		found := resume.Find(facts, o.Place.Visible, restoredFiles(o, res.inputs))
@@ -49,7 +47,7 @@ func (h *Hook) addArguments(ctx context.Context, o hook.Request, res *start) err
 			}
 		}
 		mayBeStopped := x.IsAutomatic() || len(a.Gang) > 0 || len(facts.RankPrograms()) > 0
-		if mayBeStopped && v.Version() >= fsm.Version18 {
+		if mayBeStopped {
 			if err := os.MkdirAll(filepath.Join(o.Place.Real, holdDir), 0o755); err != nil {
 				return fmt.Errorf("prepare the check of the first step: %w", err)
 			}
@@ -111,7 +109,7 @@ func chooseAddition(o hook.Request, v fsm.View, a *fsm.Attempt, res *start, foun
 	ancestors := v.Ancestors(a)
 	facts := &res.inherited.facts
 	switch rejected := v.FallsBack(a); {
-	case v.Version() < fsm.Version18, len(ancestors) == 0, o.Spec.NeedsKit(), o.Spec.OnResume == fsm.OnResumeNone:
+	case len(ancestors) == 0, o.Spec.NeedsKit(), o.Spec.OnResume == fsm.OnResumeNone:
 		return nil, nil
 	case !res.Clean.IsZero() && res.Resumed == nil:
 		return nil, nil

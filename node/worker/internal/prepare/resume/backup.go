@@ -26,9 +26,6 @@ import (
 // backUp copies the checkpoints outside the run directory that an attempt with the addition x may
 // overwrite. A failed copy prevents the start only if the attempt is likely to start over.
 func (h *Hook) backUp(ctx context.Context, o hook.Request, v fsm.View, x *fsm.Addition, found *resume.Checkpoints, res *start) error {
-	if v.Version() < fsm.Version19 { // older nodes would take the copies for public results
-		return nil
-	}
 	risk := riskOf(o, v, x)
 	if risk.From.IsZero() { // no attempt has started
 		return nil

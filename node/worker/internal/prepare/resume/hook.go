@@ -59,7 +59,7 @@ func (h *Hook) Fetch(ctx context.Context, o hook.Request) (hook.Result, error) {
 
 // Populate lists the supplied files, and moves the fetched ones over them.
 func (h *Hook) Populate(ctx context.Context, o hook.Request) (hook.Result, error) {
-	return h.phase(ctx, o, h.listSupplied, h.place, h.bringOriginal, h.noteForOlderNodes)
+	return h.phase(ctx, o, h.listSupplied, h.place, h.bringOriginal)
 }
 
 // Prestart adds the arguments that make the program continue.

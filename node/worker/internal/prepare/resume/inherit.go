@@ -109,7 +109,7 @@ func (h *Hook) gather(ctx context.Context, o hook.Request, res *start) error {
 			x.inPlace = true
 			ancestors = slices.DeleteFunc(ancestors, func(old *fsm.Attempt) bool { return a.Restored.Token.Less(old.Token) })
 		case !follows:
-			x.inPlace = h.source != nil && v.Version() >= fsm.Version17
+			x.inPlace = h.source != nil
 		}
 		if err := h.clear(o); err != nil {
 			return err
@@ -299,7 +299,7 @@ func (h *Hook) placeGathered(ctx context.Context, o hook.Request, res *start) er
 	switch {
 	case !newest.IsZero():
 		res.Restored = &fsm.Restored{Token: x.from.Token, At: newest.UTC(), Missing: missing, Furthest: x.fromFurthest()}
-		res.Restored.NoSave = h.Replica.View().Version() >= fsm.Version19 && x.lacksSave(res.inputs)
+		res.Restored.NoSave = x.lacksSave(res.inputs)
 		if x.fromFurthest() {
 			res.notes = append(res.notes, message.New("resume.furthest", "attempt", x.from.Number))
 		}

@@ -2,7 +2,6 @@ package resume
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -109,20 +108,6 @@ func fingerprint(dir string, files map[string]runs.Input) error {
 		files[name] = f
 	}
 	return nil
-}
-
-// noteForOlderNodes writes the list of inputs that earlier releases read, while the cluster may
-// have such nodes.
-func (h *Hook) noteForOlderNodes(_ context.Context, o hook.Request, res *start) error {
-	list := res.inputs.Legacy()
-	if len(list) == 0 || h.Replica.View().Version() >= fsm.Version18 { // every node reads runs.InputsFile
-		return nil
-	}
-	data, err := json.Marshal(list)
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(filepath.Join(o.Place.Real, runs.InheritedFile), data, 0o644)
 }
 
 // sealInputs writes the manifest with the final change times of the supplied files. No later step
