@@ -63,10 +63,7 @@ type Config struct {
 	MinFree int64
 	// DiskMeter may be nil.
 	DiskMeter diskbudget.Meter
-	// Modern reports whether all machines can read manifests with modes, holes and hard links. A
-	// nil function means that they can.
-	Modern func() bool
-	Logger *slog.Logger
+	Logger    *slog.Logger
 }
 
 // Cache holds the trees of one machine. Its methods are safe for concurrent use, and none holds a

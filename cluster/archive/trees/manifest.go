@@ -59,7 +59,8 @@ type format struct {
 	root   entry
 }
 
-// legacyFormat does not record the root. Its time is arbitrary, but the same on all machines.
+// legacyFormat is format 1, as stored by earlier releases. It does not record the root, whose time
+// is arbitrary, but the same on all machines.
 var legacyFormat = format{root: entry{typ: typeDir, mode: 0o755, mtime: 1e18}}
 
 func (e *entry) isFile() bool  { return e.typ == typeFile || e.typ == typeExecutable }

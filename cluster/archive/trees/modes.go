@@ -43,7 +43,7 @@ type protection uint32
 
 const (
 	writable protection = 0o755
-	readOnly protection = 0o555 // also all copies of older releases
+	readOnly protection = 0o555 // also all copies stored by earlier releases
 	mixed    protection = 0o755 | unix.S_ISVTX
 )
 

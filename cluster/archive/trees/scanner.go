@@ -102,7 +102,6 @@ func (s *scanner) run(ctx context.Context) (_ *scanned, err error) {
 	}
 	defer discard(stamps)
 	w := &walker{header: &s.header, dir: s.dir, version: s.version, trust: s.trust, mounts: mountPoints()}
-	w.modern = s.cache.cfg.Modern == nil || s.cache.cfg.Modern()
 	if w.guard, err = s.cache.newGuard(); err != nil {
 		return nil, err
 	}
@@ -196,11 +195,8 @@ func (s *scanner) pipeline(ctx context.Context, owner *account.Account, w *walke
 			return as(owner, func() error { return s.hashBatches(ctx, w.root.fd, first, unhashed) })
 		})
 	}
-	f := legacyFormat
-	if w.modern {
-		f = format{true, entry{typ: typeDir, mode: recordedMode(&w.root.stat), mtime: w.root.stat.Mtim.Nano()}}
-	}
-	enc := newEncoder(manifest, s.header, f)
+	root := entry{typ: typeDir, mode: recordedMode(&w.root.stat), mtime: w.root.stat.Mtim.Nano()}
+	enc := newEncoder(manifest, s.header, format{modern: true, root: root})
 	group.Go(func() error {
 		s.estimate(owner, e)
 		return nil

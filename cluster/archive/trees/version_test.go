@@ -1,6 +1,7 @@
 package trees
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"os"
@@ -115,18 +116,35 @@ func TestVersionsShareAnOriginal(t *testing.T) {
 	equal(t, "usable after a removal", update(nil), "05")
 }
 
+// storeAsLegacy rewrites a manifest in format 1, and returns its ID.
+func storeAsLegacy(t *testing.T, name string) ID {
+	t.Helper()
+	data, err := os.ReadFile(name)
+	must(t, err)
+	d, h, err := newDecoder(bytes.NewReader(data))
+	must(t, err)
+	var legacy bytes.Buffer
+	enc := newEncoder(&legacy, h, legacyFormat)
+	for e := new(entry); d.next(e); {
+		must(t, enc.add(e))
+	}
+	about, err := enc.finish()
+	must(t, d.err, err, os.WriteFile(name, legacy.Bytes(), 0o600))
+	return about.ID
+}
+
 func TestTheLegacyFormat(t *testing.T) {
 	dir := files{"d/a": "a", "run": "#!", "sparse": ""}.create(t)
 	must(t, os.Chmod(dir+"/d/a", 0o400), os.Link(dir+"/run", dir+"/twin"), os.Truncate(dir+"/sparse", 2*PieceSize))
-	a, b := openCache(t, Config{Modern: func() bool { return false }}), openCache(t, Config{})
+	a, b := openCache(t, Config{}), openCache(t, Config{})
 	id := scan(t, a, dir, pets).ID
-	equal(t, "ID in the modern format", scan(t, openCache(t, Config{}), dir, pets).ID, id)
+	equal(t, "ID in format 1", storeAsLegacy(t, a.trees[id].path(manifestFile)), id)
+	a = openCache(t, a.cfg)
 	equal(t, "bytes sent", transfer(t, a, b, id), 5)
 	manifest, err := os.ReadFile(b.trees[id].path(manifestFile))
 	must(t, err)
 	equal(t, "passed on as it is", strings.HasPrefix(string(manifest), "cvlab tree 1\n"), true)
 	equal(t, "copy", read(t, dirOf(t, b, id)), read(t, dir))
 	equal(t, "mode", statOf(t, dirOf(t, b, id), "d/a").Mode&0o777, 0o644)
-	a.cfg.Modern = nil
 	equal(t, "unchanged after the upgrade", unchanged(t, a, id), true)
 }

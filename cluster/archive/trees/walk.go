@@ -39,7 +39,6 @@ type walker struct {
 	guard   guard
 	known   [2]*recall         // the stat caches of the directory and of the version
 	trust   *trust             // nil unless the source is known to be the manifest's
-	modern  bool               // see format
 	mounts  map[[2]string]bool // mount points, by directory and name
 	version *version           // if set, only its entries are visited
 	emit    func(found) error
@@ -87,10 +86,7 @@ func (w *walker) add(f *found, st *unix.Stat_t) error {
 		return errAddition
 	}
 	f.uid = st.Uid
-	f.mode = legacyMode(f.typ)
-	if w.modern {
-		f.mode = recordedMode(st)
-	}
+	f.mode = recordedMode(st)
 	want := f.entry
 	if w.version != nil {
 		want = w.version.next
