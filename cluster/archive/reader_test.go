@@ -170,9 +170,7 @@ func TestOutputIsFollowed(t *testing.T) {
 	})
 }
 
-// A machine with an older binary requests full listings and unversioned reads of files, of growing
-// output, and of checkpoints.
-func TestOlderMachinesAreAnswered(t *testing.T) {
+func TestAFullListingHasOutputAndCheckpoints(t *testing.T) {
 	l := newLab(t, 2, nil)
 	a, b := l.machines["a"], l.machines["b"]
 	a.write(t, runs.Output, "hello\n")
@@ -188,24 +186,5 @@ func TestOlderMachinesAreAnswered(t *testing.T) {
 		if !slices.Contains(paths, want) {
 			t.Errorf("%s is not in the list: %q", want, paths)
 		}
-	}
-	read := func(path string, from int64) string {
-		t.Helper()
-		var data []byte
-		must(t, b.topo.Pool.With(t.Context(), "a", func(l *peer.Link) (err error) {
-			data, err = l.AskData(peer.Request{Ask: peer.AskRead, Run: a.run, Path: path, From: from, Most: 1 << 10}, peer.FrameData)
-			return err
-		}))
-		const flags, versioned = 16, 2 // the flags follow the size and the time
-		if data[flags]&versioned != 0 {
-			t.Errorf("%s came with a version, which nobody has asked for", path)
-		}
-		return string(data[flags+1:])
-	}
-	if got := read(runs.Output, 2) + read("checkpoints/e1/state", 0); got != "llo\nadam" {
-		t.Errorf("read %q", got)
-	}
-	if _, err := DecodeManifest([]byte(read(publish.ManifestPath(k.Seq), 0)), k); err != nil {
-		t.Error(err)
 	}
 }

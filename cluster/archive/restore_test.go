@@ -227,7 +227,7 @@ func TestRestoreWithoutARestorePoint(t *testing.T) {
 	}
 	whole := zipped(t, 1)
 	torn := zipped(t, 2)[:1000]
-	loose := &snapshot.Snapshot{Run: tr.a.run, Rev: 2} // as an older binary has sent it
+	loose := &snapshot.Snapshot{Run: tr.a.run, Rev: 2} // as stored by an earlier release
 	pins := b.store.Pin()
 	defer pins.Release()
 	for name, text := range map[string]string{"1.pt": whole, "2.pt": torn} {

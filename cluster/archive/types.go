@@ -74,7 +74,7 @@ func DecodeManifest(data []byte, k fsm.Checkpoint) (Manifest, error) {
 	return publish.DecodeManifest(data, k)
 }
 
-// SumSHA256 is the Publisher.Sum of clusters before state version 5.
+// SumSHA256 is the Publisher.Sum of a worker without an archive.
 func SumSHA256(ctx context.Context, from io.Reader) (ManifestFile, error) {
 	return publish.SumSHA256(ctx, from)
 }

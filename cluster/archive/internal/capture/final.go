@@ -76,7 +76,7 @@ func (a *Archiver) Finalize(ctx context.Context, run runs.Ref) (*snapshot.Snapsh
 		s.Verdict = &snapshot.Verdict{}
 	}
 	for _, released := range snapshot.Select(h.Snapshots, run, snapshot.Loose) {
-		if released.Verdict != nil { // an older binary has judged the directory
+		if released.Verdict != nil { // stored by an earlier release
 			s = s.With(released.Entries...)
 			s.Verdict = released.Verdict
 			s.Evidence = runs.Evidence{}

@@ -77,7 +77,7 @@ func (c *Catalog) load(scope Scope) (*Holdings, error) {
 		if err != nil {
 			return nil, err
 		}
-		// Older binaries stored tails without the number of their experiment.
+		// Tails stored by earlier releases lack the number of their experiment.
 		maps.DeleteFunc(all, func(_ string, s *snapshot.Snapshot) bool { return s.Run != sum.Run })
 		h.add(sum.Run, all)
 	}

@@ -13,36 +13,27 @@ import (
 
 // What archives ask each other.
 const (
-	AskList   = "list"   // the files of a run that the other has made or keeps
-	AskRead   = "read"   // a part of one of them
-	AskBegin  = "begin"  // what it has of a run; from here on the asker alone may change it, until end or the end of its connection
-	AskEnd    = "end"    // the transfer is over; the connection may serve another one
-	AskRecord = "record" // the whole record of a run
-	AskCommit = "commit" // a new record follows; answered when all that it names is there and durable
-	AskTails  = "tails"  // how much it has of growing files; tails follow
-	AskTailed = "tailed" // whether they were written
-	AskSettle = "settle" // store the growing files like others: the run has ended
-	AskTree   = "tree"   // the listing of a tree
-	AskChunks = "chunks" // chunks by their digests
-	AskPlant  = "plant"  // the listing of a tree follows, to be kept
-	AskHas    = "has"    // which runs and trees it has, and how new
-	AskSum    = "sum"    // the SHA-256 of a part of a file
-
-	// Binaries before state version 17 reject the following requests.
-	AskPoint     = "point"      // the quiet snapshot that it keeps of a run
-	AskKeepPoint = "keep-point" // a quiet snapshot follows; answered when it is durable
-	AskState     = "state"      // the best state of a run that it can restore
-	AskResolve   = "resolve"    // the path that a name leads to through links
-
-	// Binaries before state version 18 reject the following requests.
+	AskList      = "list"      // the files of a run that the other has made or keeps
+	AskRead      = "read"      // a part of one of them
+	AskBegin     = "begin"     // what it has of a run; from here on the asker alone may change it, until end or the end of its connection
+	AskEnd       = "end"       // the transfer is over; the connection may serve another one
+	AskCommit    = "commit"    // a new record follows; answered when all that it names is there and durable
+	AskTails     = "tails"     // how much it has of growing files; tails follow
+	AskTailed    = "tailed"    // whether they were written
+	AskSettle    = "settle"    // store the growing files like others: the run has ended
+	AskTree      = "tree"      // the listing of a tree
+	AskChunks    = "chunks"    // chunks by their digests
+	AskPlant     = "plant"     // the listing of a tree follows, to be kept
+	AskHas       = "has"       // which trees it has
+	AskSum       = "sum"       // the SHA-256 of a part of a file
+	AskState     = "state"     // the best state of a run that it can restore
+	AskResolve   = "resolve"   // the path that a name leads to through links
 	AskVersions  = "versions"  // its room, and a number for what it has of each experiment
 	AskInventory = "inventory" // contents follow; its snapshots of an experiment, and where it has each
 	AskSnapshot  = "snapshot"  // one of those snapshots
 	AskVouch     = "vouch"     // contents follow; it verifies them, and drops none of them until end
-
-	// Binaries before state version 19 reject the following requests.
-	AskAmend = "amend" // like commit, with what Snapshot.Since returns for a snapshot that it has
-	AskSaved = "saved" // the time of the newest save of a run that it has completely
+	AskAmend     = "amend"     // like commit, with what Snapshot.Since returns for a snapshot that it has
+	AskSaved     = "saved"     // the time of the newest save of a run that it has completely
 )
 
 // Protocol is the name on the mesh under which archives speak to each other.
@@ -53,13 +44,12 @@ type Request struct {
 	Ask string   `json:"ask"`
 	Run runs.Ref `json:"run,omitzero"`
 
-	// Of a list: one page of it, as List has it. Machines of the first version know neither, and
-	// give the whole list.
+	// Of a list: one page of it, as List has it. Without them, the whole list.
 	After string `json:"after,omitempty"`
 	Limit int    `json:"limit,omitempty"`
 
 	// Of a file: which part of it, in bytes; whether to wait for it; and the version of the file
-	// that was read so far, which machines of the first version do not know either.
+	// that was read so far.
 	Path    string `json:"path,omitempty"`
 	From    int64  `json:"from,omitempty"`
 	Most    int    `json:"most,omitempty"`
@@ -67,7 +57,6 @@ type Request struct {
 	Version string `json:"version,omitempty"`
 
 	Digests []store.Digest `json:"digests,omitempty"`
-	Runs    []runs.Ref     `json:"runs,omitempty"`
 
 	Experiment  uint64        `json:"experiment,omitempty"`
 	Experiments []uint64      `json:"experiments,omitempty"`
@@ -109,7 +98,6 @@ type Response struct {
 	Ended bool                     `json:"ended,omitempty"`
 	Tails map[string]snapshot.Mark `json:"tails,omitempty"` // what it has of each growing file
 	Has   []bool                   `json:"has,omitempty"`
-	Revs  []Rev                    `json:"revs,omitempty"`
 	// NoTails says at a begin that there is nothing to settle.
 	NoTails bool `json:"no_tails,omitempty"`
 
@@ -131,12 +119,6 @@ type Response struct {
 type Repeat struct {
 	Hold  plan.Hold `json:"hold"`
 	Count int       `json:"count"`
-}
-
-// Rev tells an older binary how new the copy of a run is.
-type Rev struct {
-	Rev   int64 `json:"rev"`
-	Ended bool  `json:"ended"`
 }
 
 // EncodeContents returns the form in which contents follow a request.

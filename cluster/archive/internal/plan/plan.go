@@ -152,11 +152,11 @@ func (p *planner) place(it *item) (targets []*Machine) {
 			}
 			p.Pending = true
 			of := it.of
-			if it.left != nil && !p.maySend(of) && accepts(m, it.left) {
+			if it.left != nil && !p.maySend(of) {
 				of = it.left
 			}
 			if m != p.self && p.self.Holds[it.Content].Counts() && p.maySend(of) {
-				r := route{m, of, of.Ended && it.tier < Essential && !m.Old}
+				r := route{m, of, of.Ended && it.tier < Essential}
 				p.sends[r] = append(p.sends[r], it.Content)
 			}
 		}
@@ -216,7 +216,7 @@ func (it *item) affinity(m *Machine) int {
 func (p *planner) reserve(m *Machine, it *item, tier Tier) bool {
 	room := p.room[m]
 	switch {
-	case it.Size > maxFile || !accepts(m, it.of):
+	case it.Size > maxFile:
 		return false
 	case m.Holds[it.Content]&Cached != 0 && it.live && room[tier] > 0:
 		return true
@@ -229,9 +229,6 @@ func (p *planner) reserve(m *Machine, it *item, tier Tier) bool {
 	p.room[m] = room
 	return true
 }
-
-// accepts reports whether a machine takes a snapshot. Older binaries refuse their own runs.
-func accepts(m *Machine, s *snapshot.Snapshot) bool { return !m.Old || m.ID != s.Run.Node }
 
 // maySend leaves the snapshots of a running job to its machine, which may have newer ones.
 func (p *planner) maySend(s *snapshot.Snapshot) bool {
@@ -255,7 +252,7 @@ func (p *planner) orderSends(current []*snapshot.Snapshot) {
 				others++
 			}
 			involved := (others <= keepers && !m.Leaving) || len(m.Knows) > 0
-			if involved && m != p.self && !slices.Contains(m.Knows, s.ID()) && accepts(m, s) && p.maySend(s) {
+			if involved && m != p.self && !slices.Contains(m.Knows, s.ID()) && p.maySend(s) {
 				r := route{m, s, false}
 				p.sends[r] = slices.Clip(p.sends[r])
 			}
@@ -306,7 +303,7 @@ func (p *planner) drop(it *item, targets []*Machine) Drop {
 // verifiers returns the other machines, among some, that can verify and lock a copy of an item.
 func (p *planner) verifiers(it *item, among []*Machine) (ids []string) {
 	for _, m := range among {
-		if m != p.self && !m.Old && !m.Leaving && m.Holds[it.Content].Counts() {
+		if m != p.self && !m.Leaving && m.Holds[it.Content].Counts() {
 			ids = append(ids, m.ID)
 		}
 	}
@@ -345,6 +342,5 @@ func (p *planner) retire(current []*snapshot.Snapshot, items []*item) {
 
 // replaced reports whether the run of a snapshot has a final one, or is copied to other machines.
 func (p *planner) replaced(id snapshot.ID) bool {
-	owner := p.Owner(id.Run)
-	return snapshot.Best(p.Snapshots, id.Run, snapshot.Final).Rev > 0 || (owner != nil && !owner.Old && id.Label != snapshot.Loose)
+	return snapshot.Best(p.Snapshots, id.Run, snapshot.Final).Rev > 0 || (p.Owner(id.Run) != nil && id.Label != snapshot.Loose)
 }

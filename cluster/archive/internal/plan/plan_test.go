@@ -79,7 +79,6 @@ func TestDecide(t *testing.T) {
 	evictExtra := func(in *Input) { in.Evict = Eviction{1 << 30, Bulk} }
 	crowded := func(id string) func(*Input) { return func(in *Input) { in.Machine(id).Room[Extra] = 0 } }
 	needed := func(in *Input) { in.Runs[in.Snapshots[0].Run] = Status{Needed: true} }
-	old := func(id string) func(*Input) { return func(in *Input) { in.Machine(id).Old = true } }
 	quiet := func(in *Input) { in.add(&snapshot.Snapshot{Run: in.Snapshots[0].Run, Rev: 1, At: time.Unix(1, 0)}) }
 	torn := func(in *Input) {
 		in.Snapshots[0].Verdict = nil
@@ -159,12 +158,6 @@ func TestDecide(t *testing.T) {
 		"leaving/the first displaces others": {"a", []Hold{Original, 0}, changes{leaving, noBulk}, "send 1 to b"},
 		"leaving/the second does not":        {"a", []Hold{Original, 0, Packed}, changes{leaving, second, noBulk}, "short"},
 		"leaving/the second is no surplus":   {"c", []Hold{Original, Packed, Packed}, changes{leaving}, ""},
-
-		"old/gets one transfer":       {"a", []Hold{Original, 0}, changes{old("b"), unaware}, "send 1 to b"},
-		"old/counts as a copy":        {"a", []Hold{Original, Packed, 0}, changes{old("b")}, ""},
-		"old/refuses its own run":     {"b", []Hold{0, Packed, 0}, changes{old("a")}, "send 1 to c"},
-		"old/no verifier of surplus":  {"c", []Hold{Original, Packed, Packed}, changes{old("b")}, ""},
-		"old/no verifier of eviction": {"b", []Hold{Original, Packed}, changes{old("a"), evict}, ""},
 	} {
 		in := ended(c.self, c.holds, model)
 		for _, change := range c.changes {

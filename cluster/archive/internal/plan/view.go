@@ -41,8 +41,6 @@ type Machine struct {
 	Knows []snapshot.ID
 	Owns  []runs.Ref // the runs whose directories it has
 	Holds map[store.Content]Hold
-	// Old is set for a binary that cannot verify and lock its copies.
-	Old bool
 	// Leaving is set while it hands over its content. It gets no copies, and is no verifier.
 	Leaving bool
 }

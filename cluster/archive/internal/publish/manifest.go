@@ -41,7 +41,7 @@ type ManifestFile struct {
 // Summed says what is left to say of a file whose content has gone through it.
 type Summed func(ctx context.Context, from io.Reader) (ManifestFile, error)
 
-// SumSHA256 gives the form of version 1, which clusters before state version 5 publish, and which stays readable.
+// SumSHA256 gives the form of version 1, as stored by earlier releases.
 func SumSHA256(_ context.Context, from io.Reader) (ManifestFile, error) {
 	hash := sha256.New()
 	n, err := io.CopyBuffer(hash, from, make([]byte, 1<<20))

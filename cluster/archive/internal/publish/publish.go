@@ -39,8 +39,8 @@ type Publisher struct {
 	Records string
 	// Turn waits until no other checkpoint is being read on this machine.
 	Turn func(ctx context.Context) (done func(), err error)
-	// Sum computes the checksum that detects damaged copies: SumSHA256, or Archive.SumContent if
-	// all machines support it.
+	// Sum computes the checksum that detects damaged copies: Archive.SumContent, or SumSHA256
+	// without an archive.
 	Sum Summed
 	// DiskMeter may be nil.
 	DiskMeter diskbudget.Meter

@@ -61,7 +61,7 @@ func (rd *Reader) merge(ctx context.Context, q peer.Request) (Merged, error) {
 		for _, f := range reply.Listing.Files {
 			found[f.Path] = append(found[f.Path], f)
 		}
-		// An older binary omits what it has evicted.
+		// A copy stored by an earlier release omits what was evicted.
 		if best.Listing == nil || cmp.Or(cmp.Compare(reply.Rev, best.Rev), names(reply.Listing)-names(best.Listing)) > 0 {
 			best = reply
 		}

@@ -177,7 +177,7 @@ func (rd *Reader) Sum(ctx context.Context, run runs.Ref, path string, part runs.
 		if err == nil {
 			return reply.Sum, nil
 		}
-	} // else, and of a machine of an older version, the bytes come here
+	} // else the bytes come here
 	f, err := rd.Open(ctx, run, path)
 	if err != nil {
 		return nil, err

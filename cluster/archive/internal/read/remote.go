@@ -36,7 +36,7 @@ func pieceOf(f *runs.Reader, from int64, most int) (Piece, error) {
 }
 
 // The wire format of a piece is: size u64, time i64 in ns, flags u8, the version with a u8 length
-// prefix if requested, then the data.
+// prefix if flagVersion is set, then the data.
 const (
 	pieceHead    = 17
 	flagFinal    = 1
@@ -45,17 +45,15 @@ const (
 )
 
 // Encode returns the wire format of a piece.
-func (p Piece) Encode(versioned bool) []byte {
+func (p Piece) Encode() []byte {
 	out := make([]byte, pieceHead, pieceHead+1+len(p.version)+len(p.data))
 	binary.BigEndian.PutUint64(out, uint64(p.Size))
 	binary.BigEndian.PutUint64(out[8:], uint64(p.Modified.UnixNano()))
 	if p.Final {
 		out[16] |= flagFinal
 	}
-	if versioned {
-		out[16] |= flagVersion
-		out = append(append(out, byte(len(p.version))), p.version...)
-	}
+	out[16] |= flagVersion
+	out = append(append(out, byte(len(p.version))), p.version...)
 	return append(out, p.data...)
 }
 
@@ -93,7 +91,7 @@ func (rd *Reader) readAt(ctx context.Context, node string, q peer.Request) (Piec
 		return err
 	})
 	if errors.Is(err, fs.ErrInvalid) {
-		// The first version's error for a directory.
+		// For example, the path leads out of the run directory.
 		return Piece{}, fmt.Errorf("%w: %w", runs.ErrNotRegular, err)
 	}
 	if err != nil {

@@ -3,7 +3,6 @@ package replicate
 import (
 	"context"
 	"errors"
-	"io/fs"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -83,7 +82,7 @@ func (s *Service) Staying(ctx context.Context) map[string]bool {
 	for _, node := range slices.DeleteFunc(awake, func(node string) bool { return node == s.Topo.Self }) {
 		asking.Go(func() {
 			reply, err := s.Topo.Pool.Ask(ctx, node, peer.Request{Ask: peer.AskVersions})
-			if older := errors.Is(err, fs.ErrInvalid); older || (err == nil && !reply.Leaving) {
+			if err == nil && !reply.Leaving {
 				mu.Lock()
 				defer mu.Unlock()
 				staying[node] = true

@@ -112,7 +112,7 @@ type round struct {
 	experiments    []uint64
 	present, awake []string
 	copies         int
-	replies        map[string]peer.Response // older binaries have none
+	replies        map[string]peer.Response // of the machines that have responded
 }
 
 func (s *Service) askVersions(ctx context.Context, experiments []uint64, present, awake []string) round {

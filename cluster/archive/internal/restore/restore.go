@@ -75,7 +75,7 @@ func (rs *Restorer) State(ctx context.Context, run runs.Ref) (*snapshot.Snapshot
 		return nil, err
 	}
 	if stored := snapshot.Best(h.Snapshots, run, snapshot.Final); final == nil || stored.Rev >= final.Rev {
-		final = stored // its Dropped flags tell older binaries what to read by path
+		final = stored
 	}
 	if quiet := snapshot.Best(h.Snapshots, run, snapshot.Quiet); final.Verdict == nil && quiet.Rev > 0 {
 		return quiet, nil
@@ -138,7 +138,7 @@ func (c *choice) restore(ctx context.Context) (Result, error) {
 		}
 	}
 	var err error
-	if c.view, err = c.Take(ctx, catalog.Scope{Experiment: c.run.Experiment}, c.Topo.Places(c.run), c.run); err != nil {
+	if c.view, err = c.Take(ctx, catalog.Scope{Experiment: c.run.Experiment}, c.Topo.Places(c.run)); err != nil {
 		return Result{}, err
 	}
 	if ownErr == nil {
@@ -275,7 +275,7 @@ func (c *choice) write(ctx context.Context, s *snapshot.Snapshot, partial bool) 
 	}
 	wasJudgedWhole := s.Verdict != nil && !s.Verdict.NoPoint
 	whole := s.Label() == snapshot.Quiet || wasJudgedWhole || (s.Ended && len(res.HeldBack) == 0)
-	if s.Verdict != nil && len(res.HeldBack) > 0 { // an older binary did not record why
+	if s.Verdict != nil && len(res.HeldBack) > 0 { // stored by an earlier release, without the cause
 		res.Evidence = runs.Evidence{Cause: runs.CauseBurst, Path: res.HeldBack[0]}
 	}
 	if !whole {

@@ -50,7 +50,7 @@ func writeError(err error) error {
 // file is one file to restore.
 type file struct {
 	store.Entry
-	// names are its paths in the run, by which older binaries serve it.
+	// names are its paths in the run, by which it is read if no machine has its chunks.
 	names []string
 	// sha256 replaces the digest in the oldest published checkpoints.
 	sha256 string

@@ -71,7 +71,8 @@ func (s Stamp) Hash() uint64 {
 	return hashText(data[:])
 }
 
-// Matches reports whether hash came from this stamp, by Hash, HashAnyName or an older binary.
+// Matches reports whether hash came from this stamp, by Hash or HashAnyName, or in the form
+// stored by earlier releases.
 func (s Stamp) Matches(hash uint64) bool {
 	return hash == s.Hash() || hash == s.HashAnyName() ||
 		hash == hashText(fmt.Appendf(nil, "%d %d %d %d %d", s.dev, s.ino, s.size, s.mtime.Nano(), s.ctime.Nano()))

@@ -26,11 +26,11 @@ func (s *session) respond(ctx context.Context, q peer.Request, rest []byte) (r p
 	srv := s.srv
 	switch q.Ask {
 	case peer.AskList, peer.AskRead, peer.AskSum, peer.AskResolve, peer.AskBegin, peer.AskTails,
-		peer.AskRecord, peer.AskPoint, peer.AskState, peer.AskSnapshot, peer.AskSaved:
+		peer.AskState, peer.AskSnapshot, peer.AskSaved:
 		if err := snapshot.CheckRun(q.Run); err != nil {
 			return r, nil, err
 		}
-	case peer.AskCommit, peer.AskAmend, peer.AskSettle, peer.AskKeepPoint:
+	case peer.AskCommit, peer.AskAmend, peer.AskSettle:
 		if s.taken == (runs.Ref{}) {
 			return r, nil, fmt.Errorf("%w: no run is selected", fs.ErrInvalid)
 		}
@@ -41,7 +41,7 @@ func (s *session) respond(ctx context.Context, q peer.Request, rest []byte) (r p
 	case peer.AskRead:
 		var p read.Piece
 		if p, err = srv.Local.Read(ctx, q); err == nil {
-			data = p.Encode(q.Version != "")
+			data = p.Encode()
 		}
 	case peer.AskSum:
 		r.Sum, err = srv.Local.Sum(ctx, q)
@@ -49,7 +49,7 @@ func (s *session) respond(ctx context.Context, q peer.Request, rest []byte) (r p
 		r.Path, err = srv.Local.Resolve(q.Run, q.Path)
 	case peer.AskChunks:
 		err = s.sendChunks(q)
-	case peer.AskRecord, peer.AskPoint, peer.AskState, peer.AskSnapshot:
+	case peer.AskState, peer.AskSnapshot:
 		data, err = srv.snapshot(ctx, q)
 	case peer.AskVersions:
 		r = srv.Versions(q.Experiments)
@@ -61,7 +61,7 @@ func (s *session) respond(ctx context.Context, q peer.Request, rest []byte) (r p
 		r.Has, err = s.vouch(ctx, q, peer.DecodeContents(rest))
 	case peer.AskBegin:
 		r, err = s.begin(q.Run)
-	case peer.AskCommit, peer.AskAmend, peer.AskKeepPoint:
+	case peer.AskCommit, peer.AskAmend:
 		err = s.commit(q, rest)
 	case peer.AskEnd:
 		s.release()
@@ -77,10 +77,6 @@ func (s *session) respond(ctx context.Context, q peer.Request, rest []byte) (r p
 		s.uncommitted.Store(0)
 		err = srv.Trees.Plant(rest)
 	case peer.AskHas:
-		for _, run := range q.Runs {
-			sum := srv.Catalog.Summary(run)
-			r.Revs = append(r.Revs, peer.Rev{Rev: sum.Rev, Ended: sum.Ended})
-		}
 		for _, d := range q.Digests {
 			r.Has = append(r.Has, srv.Trees.Has(d))
 		}
@@ -103,17 +99,11 @@ func (srv *Server) snapshot(ctx context.Context, q peer.Request) ([]byte, error)
 	if err != nil {
 		return nil, err
 	}
-	found := slices.DeleteFunc(slices.Clone(h.Snapshots), func(s *snapshot.Snapshot) bool { return !slices.Contains(q.Snapshots, s.ID()) })
-	switch q.Ask {
-	case peer.AskRecord:
-		found = snapshot.Select(h.Snapshots, q.Run, snapshot.Final, snapshot.Loose)
-	case peer.AskPoint:
-		found = snapshot.Select(h.Snapshots, q.Run, snapshot.Quiet)
-	}
-	if len(found) == 0 {
+	found := snapshot.Find(h.Snapshots, cmp.Or(q.Snapshots...))
+	if found == nil {
 		return nil, fs.ErrNotExist
 	}
-	return found[0].Encode()
+	return found.Encode()
 }
 
 // begin reserves a run for this connection, so that no two machines send the same content.
@@ -128,12 +118,7 @@ func (s *session) begin(run runs.Ref) (peer.Response, error) {
 		s.taken = run
 		s.unlocks = append(s.unlocks, func() { s.srv.receiving.Delete(run) })
 	}
-	h, err := s.srv.Catalog.Load(catalog.Only(run))
-	if err != nil {
-		return peer.Response{}, err
-	}
-	record := snapshot.Best(h.Snapshots, run, snapshot.Final, snapshot.Loose)
-	return peer.Response{Rev: record.Rev, Ended: record.Ended, NoTails: !s.srv.Catalog.HasTails(run)}, nil
+	return peer.Response{NoTails: !s.srv.Catalog.HasTails(run)}, nil
 }
 
 // commit stores a snapshot of the reserved run.

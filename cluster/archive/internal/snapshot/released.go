@@ -8,8 +8,8 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 )
 
-// Verdict marks a final snapshot from which an attempt can start. Only binaries of state version 17
-// fill its fields: they kept the previous versions of single files instead of a quiet snapshot.
+// Verdict marks a final snapshot from which an attempt can start. Its fields were stored by a
+// release that kept the previous versions of single files instead of a quiet snapshot.
 type Verdict struct {
 	// Back lists the files that are replaced by their entry under PreviousPrefix, or else left out.
 	Back []string `json:"back,omitempty"`

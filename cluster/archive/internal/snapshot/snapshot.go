@@ -84,7 +84,7 @@ const (
 	Quiet     Label = "quiet"     // the running job was between two saves
 	Published Label = "published" // the job has declared a checkpoint complete
 	Final     Label = "final"     // the job has ended
-	Loose     Label = "loose"     // no single moment: older binaries copy files one by one
+	Loose     Label = "loose"     // no single moment: stored by releases that copied files one by one
 )
 
 // Prefixes of the paths that are not in the run directory.
@@ -119,7 +119,8 @@ func (s *Snapshot) Label() Label {
 }
 
 // Checked reports whether the run's machine took this snapshot of the final directory and examined
-// it. Other final snapshots come from older binaries, or list what had arrived when a machine died.
+// it. Other final snapshots were stored by earlier releases, or list what had arrived when a
+// machine died.
 func (s *Snapshot) Checked() bool { return s.Ended && (s.Verdict != nil || s.Evidence.Cause != "") }
 
 // Adopted reports whether another machine has made this final snapshot of what had arrived there.

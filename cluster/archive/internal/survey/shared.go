@@ -115,7 +115,7 @@ func (r *round) shared(node string, knows []snapshot.ID) (shared []*snapshot.Sna
 }
 
 // askShared lists only the contents that are not in shared snapshots. It reports false if the
-// machine has replaced one of them meanwhile, or is too old to understand the request.
+// machine has replaced one of them meanwhile.
 func askShared(l *peer.Link, q peer.Request, shared []*snapshot.Snapshot, contents []store.Content) (_ peer.Response, ok bool, err error) {
 	var listed []store.Content
 	for _, s := range shared {

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -51,20 +50,15 @@ func (sv *Surveyor) Inventory(ctx context.Context, scope catalog.Scope, contents
 }
 
 // Take asks some machines about a scope. Those that do not respond are left out of the view, which
-// always has this machine. Older binaries are only asked about the runs known here and those in
-// also.
-func (sv *Surveyor) Take(ctx context.Context, scope catalog.Scope, nodes []string, also ...runs.Ref) (plan.View, error) {
+// always has this machine.
+func (sv *Surveyor) Take(ctx context.Context, scope catalog.Scope, nodes []string) (plan.View, error) {
 	h, err := sv.Catalog.Load(scope)
 	if err != nil {
 		return plan.View{}, err
 	}
-	r := &round{Surveyor: sv, scope: scope, runs: map[runs.Ref]bool{}, known: map[snapshot.ID]bool{}, listed: map[store.Content]bool{}}
+	r := &round{Surveyor: sv, scope: scope, known: map[snapshot.ID]bool{}, listed: map[store.Content]bool{}}
 	for _, s := range h.Snapshots {
 		r.add(s)
-		also = append(also, s.Run)
-	}
-	for _, run := range also {
-		r.runs[run] = true
 	}
 	for _, node := range slices.Compact(sv.Topo.Failures.Prefer(scope.Experiment, append(slices.Clone(nodes), sv.Topo.Self))) {
 		if node == sv.Topo.Self || !sv.Topo.Pool.IsDown(node) {
@@ -84,7 +78,6 @@ func (sv *Surveyor) Take(ctx context.Context, scope catalog.Scope, nodes []strin
 type round struct {
 	*Surveyor
 	scope catalog.Scope
-	runs  map[runs.Ref]bool
 
 	mu sync.Mutex
 	plan.View
@@ -156,14 +149,8 @@ func fill(m *plan.Machine, contents []store.Content, reply peer.Response) error 
 }
 
 func (r *round) ask(l *peer.Link, m *plan.Machine, contents []store.Content, fetch bool) error {
-	if m.Old {
-		return nil
-	}
 	l.Patience = timeout
 	reply, err := r.inventory(l, contents)
-	if errors.Is(err, fs.ErrInvalid) {
-		return r.askOld(l, m)
-	}
 	if err != nil {
 		return err
 	}
@@ -181,46 +168,12 @@ func (r *round) ask(l *peer.Link, m *plan.Machine, contents []store.Content, fet
 	return fill(m, contents, reply)
 }
 
-// askOld derives the inventory of a binary before state version 18 from its records.
-func (r *round) askOld(l *peer.Link, m *plan.Machine) error {
-	m.Old = true
-	for tier := range m.Room {
-		m.Room[tier] = math.MaxInt64 // it refuses what does not fit
-	}
-	for run := range r.runs {
-		hold := plan.Packed
-		if run.Node == m.ID {
-			hold = plan.Original
-			m.Owns = append(m.Owns, run)
-		}
-		for _, ask := range []string{peer.AskRecord, peer.AskPoint} {
-			s, err := l.Snapshot(peer.Request{Ask: ask, Run: run})
-			if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrInvalid) {
-				continue
-			}
-			if err != nil {
-				return err
-			}
-			m.Knows = append(m.Knows, s.ID())
-			if run.Node != m.ID && r.wants(s.ID()) {
-				r.add(s)
-			}
-			for _, e := range s.Entries {
-				if !e.Dropped {
-					m.Holds[e.Content] |= hold
-				}
-			}
-		}
-	}
-	return nil
-}
-
 // Copies returns how many reachable machines have the least-copied file of a run.
 func (sv *Surveyor) Copies(ctx context.Context, run runs.Ref) (int, error) {
 	if err := snapshot.CheckRun(run); err != nil || sv.Topo.Deleted(run) {
 		return 0, err
 	}
-	v, err := sv.Take(ctx, catalog.Scope{Experiment: run.Experiment}, sv.Topo.Places(run), run)
+	v, err := sv.Take(ctx, catalog.Scope{Experiment: run.Experiment}, sv.Topo.Places(run))
 	if err != nil {
 		return 0, err
 	}
@@ -240,7 +193,7 @@ func (sv *Surveyor) Copies(ctx context.Context, run runs.Ref) (int, error) {
 				knows[id.Label] = true
 			}
 		}
-		hasFinal := knows[snapshot.Final] && (!resumes || knows[snapshot.Quiet] || m.Old)
+		hasFinal := knows[snapshot.Final] && (!resumes || knows[snapshot.Quiet])
 		if m == owner || (!s.Ended && len(knows) > 0) || hasFinal {
 			copies++
 		}

@@ -53,7 +53,7 @@ func (tr *Transport) Send(ctx context.Context, node string, do func(*Sender) err
 			return peer.ErrUsedUp // responses may still be on their way
 		}
 		if _, err := l.Ask(peer.Request{Ask: peer.AskEnd}); err != nil {
-			return peer.ErrUsedUp // the oldest binaries end a transfer only with its connection
+			return peer.ErrUsedUp // closing the connection ends the transfer too
 		}
 		return nil
 	})

@@ -4,15 +4,12 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/peer"
 	"github.com/deveronica/cvlab/cluster/archive/internal/plan"
 	"github.com/deveronica/cvlab/cluster/archive/internal/snapshot"
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
-	"github.com/deveronica/cvlab/cluster/runs"
 )
 
 // Snapshot sends some content and then the snapshot that lists it. Both are durable on the other
@@ -30,26 +27,14 @@ func (s *Sender) Snapshot(ctx context.Context, from Source, job plan.Send) (unre
 	if err != nil {
 		return unread, err
 	}
-	if job.To.Old {
-		for _, c := range job.Contents {
-			if !unread[c] {
-				job.To.Holds[c] |= plan.Packed
-			}
-		}
-		return unread, s.commitOld(job.Snapshot.With(), job.To)
-	}
 	if job.Base != nil {
 		added, removed := job.Snapshot.Since(job.Base)
 		err := s.put(peer.Request{Ask: peer.AskAmend, Snapshots: []snapshot.ID{job.Base.ID()}, Removed: removed}, added)
-		if !errors.Is(err, fs.ErrInvalid) && !errors.Is(err, fs.ErrNotExist) {
+		if !errors.Is(err, fs.ErrNotExist) {
 			return unread, err
 		}
 	}
-	return unread, s.commit(peer.AskCommit, job.Snapshot)
-}
-
-func (s *Sender) commit(ask string, snap *snapshot.Snapshot) error {
-	return s.put(peer.Request{Ask: ask}, snap)
+	return unread, s.put(peer.Request{Ask: peer.AskCommit}, job.Snapshot)
 }
 
 func (s *Sender) put(q peer.Request, snap *snapshot.Snapshot) error {
@@ -58,37 +43,4 @@ func (s *Sender) put(q peer.Request, snap *snapshot.Snapshot) error {
 		_, err = s.Link.Ask(q, data)
 	}
 	return err
-}
-
-// commitOld stores a snapshot on a binary before state version 18. That has one record of a run's
-// files, which also lists the published checkpoint, and since version 17 a whole quiet snapshot.
-func (s *Sender) commitOld(snap *snapshot.Snapshot, to *plan.Machine) error {
-	whole := true
-	for i, e := range snap.Entries {
-		snap.Entries[i].Dropped = e.Content.Size > 0 && to.Holds[e.Content]&plan.Packed == 0
-		whole = whole && !snap.Entries[i].Dropped
-	}
-	if snap.Ended {
-		return s.commit(peer.AskCommit, snap)
-	}
-	if snap.Label() == snapshot.Quiet && whole {
-		if err := s.commit(peer.AskKeepPoint, snap); err != nil && !errors.Is(err, fs.ErrInvalid) {
-			return err
-		}
-	}
-	theirs, err := s.Link.Snapshot(peer.Request{Ask: peer.AskRecord, Run: snap.Run})
-	if errors.Is(err, fs.ErrNotExist) {
-		theirs = &snapshot.Snapshot{Run: snap.Run}
-		err = nil
-	}
-	published := snap.Label() == snapshot.Published
-	if err != nil || theirs.Ended || (published && !whole) {
-		return err
-	}
-	theirs.Entries = slices.DeleteFunc(theirs.Entries, func(e store.Entry) bool { return strings.HasPrefix(e.Path, runs.Records+"/") == published })
-	theirs.Rev = max(theirs.Rev, snap.Rev)
-	if !published {
-		theirs.Shape = snap.Shape
-	}
-	return s.commit(peer.AskCommit, theirs.With(slices.DeleteFunc(snap.Entries, func(e store.Entry) bool { return e.Dropped })...))
 }
