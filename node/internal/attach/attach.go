@@ -136,8 +136,6 @@ func refusedBy(resp *http.Response) error {
 	case json.Unmarshal(text, refusal) == nil && refusal.Title != "":
 		refusal.Status = resp.StatusCode
 		return refusal
-	case resp.StatusCode == http.StatusNotFound: // older nodes do not know this endpoint
-		return api.NewError(http.StatusNotImplemented, message.New("api.attach_not_yet"), message.New("api.attach_upgrade"))
 	}
 	return &peer.StatusError{Status: resp.StatusCode, Text: string(text)}
 }

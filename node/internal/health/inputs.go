@@ -17,7 +17,7 @@ type InputSource interface {
 	InputsChanged() <-chan struct{}
 }
 
-// inputReport is sched.InputStatus in a Report. Older versions ignore it.
+// inputReport is sched.InputStatus in a Report.
 type inputReport struct {
 	Transfers []transferReport `json:"t,omitempty"`
 	Room      *int64           `json:"o,omitempty"` // bytes

@@ -64,14 +64,13 @@ type NodeAlerts struct {
 	Stalls []stall.Status `json:"stalls,omitempty"`
 	// Missing lists the members that this machine, as the leader, considers unavailable.
 	Missing []cluster.Unavailable `json:"u,omitempty"`
-	// Replica is the result of comparing the node's replica with the voters'. Older versions do not
-	// send it.
+	// Replica is the result of comparing the node's replica with the voters'.
 	Replica cluster.ReplicaCheck `json:"replica,omitzero"`
-	// Account is the Unix account that the node runs as. Older versions do not send it.
+	// Account is the Unix account that the node runs as.
 	Account string `json:"as,omitempty"`
 	// Unable is the reason why the machine runs no experiments, unless its settings are the cause.
 	Unable message.Message `json:"q,omitzero"`
-	// DiskAdvice is as in sched.Health. Older versions do not send it.
+	// DiskAdvice is as in sched.Health.
 	DiskAdvice message.Message `json:"disk_advice,omitzero"`
 }
 
@@ -97,8 +96,7 @@ type runReport struct {
 	Epoch      int    `json:"e,omitempty"`
 	Epochs     int    `json:"t,omitempty"`
 	Permille   int    `json:"p,omitempty"`
-	// The remaining fields are those of printed.Speed, in seconds. Older nodes send a remaining
-	// time as "l" instead.
+	// The remaining fields are those of printed.Speed, in seconds.
 	Whole  int64 `json:"w,omitempty"`
 	Since  int64 `json:"s,omitempty"`
 	Timed  int   `json:"m,omitempty"`

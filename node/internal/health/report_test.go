@@ -307,7 +307,7 @@ func TestTheStateOfADiskTravelsInTheHealthReport(t *testing.T) {
 	if err != nil || b.Room != raftlog.DiskLow || b.Sync != 12 || DiskOf(payload) != raftlog.DiskLow {
 		t.Errorf("%s is read as %+v, %v", payload, b, err)
 	}
-	// A node of an older version says nothing, and counts as one with room.
+	// A node that says nothing counts as one with room.
 	for text, want := range map[string]raftlog.DiskState{
 		`{"c":3}`: raftlog.DiskOK, `{`: "", ``: "",
 		`{"t":{"o":5}}`: raftlog.DiskOK, `{"o":"low","t":{"o":5}}`: raftlog.DiskLow,

@@ -43,7 +43,7 @@ func FindMesh(ctx context.Context, peer string) string {
 	transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
 	resp, err := transport.RoundTrip(req)
 	if err != nil {
-		if port == "8000" { // an older version's web UI, or a firewall
+		if port == "8000" { // a firewall may block the web UI
 			return net.JoinHostPort(host, api.UsualMesh)
 		}
 		return peer

@@ -181,7 +181,6 @@ func (m *Machines) Mount(mux *http.ServeMux) {
 	mux.HandleFunc("GET /transfers", m.transfers)
 	mux.HandleFunc("GET /why", m.why)
 	mux.HandleFunc("GET /outlook", m.outlook)
-	mux.HandleFunc("GET /timeline", m.timeline)
 	mux.HandleFunc("GET /devices", m.devices)
 	mux.HandleFunc("POST /fits", m.preview)
 	mux.HandleFunc("POST /strays/kill", m.killStray)

@@ -76,8 +76,3 @@ func (m *Machines) localOutlook() present.Outlook {
 }
 
 func (m *Machines) outlook(w http.ResponseWriter, _ *http.Request) { peer.Respond(w, m.localOutlook()) }
-
-// timeline serves nodes of older versions.
-func (m *Machines) timeline(w http.ResponseWriter, _ *http.Request) {
-	peer.Respond(w, m.localOutlook().GPUs)
-}

@@ -40,7 +40,7 @@ type question struct {
 	Safe map[string]bool `json:"safe"`
 	// Within is how long it may survey experiments before it responds.
 	Within time.Duration `json:"within"`
-	// Outcomes asks only for answer.Outcomes. Older releases respond as usual, without them.
+	// Outcomes asks only for answer.Outcomes. Release 23094862 responds as usual, without them.
 	Outcomes bool `json:"outcomes,omitempty"`
 }
 
