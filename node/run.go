@@ -85,7 +85,7 @@ func (n *Node) Run(ctx context.Context) error {
 	watchdog := &systemd.Notifier{Ready: n.ready, Alive: func(ctx context.Context) error { return httpserver.Probe(ctx, n.URL()) }, Exiting: func() bool { return ctx.Err() != nil }, Logger: n.o.Logger}
 	wake := &systemd.Awake{Busy: func() bool { return len(n.runner.Running()) > 0 }, Hold: systemd.HoldAwake, Every: 10 * time.Second, Logger: n.o.Logger}
 	reports := &health.Reporter{Member: n.member, Monitor: n.monitor, Disk: n.member, Outside: n.outside, Progress: n.charts.Here, Starting: w.Begins, Usage: guard.Usage, Inputs: n.inputs.Reporter, Alerts: func() health.NodeAlerts { return n.alerts(w, aside) }, Logger: n.o.Logger}
-	outside := &health.OutsideUsage{Self: n.member.ID(), Outside: n.outside, View: n.member.State().View, Commit: n.member.Commit, Logger: n.o.Logger.With("component", "GPU load")}
+	outside := &health.OutsideUsage{Self: n.member.ID(), Outside: n.outside, Commit: n.member.Commit, Logger: n.o.Logger.With("component", "GPU load")}
 	was := &former{dataDir: n.o.DataDir, member: n.member, renamed: n.member.Reannounce, logger: n.o.Logger.With("component", "node")}
 	disk := &runfiles.Cleaner{Member: n.member, Archive: n.archive, Purge: n.code.Purge, Forget: n.charts.Forget, Running: n.runner.Running, Logger: n.o.Logger.With("component", "files")}
 	err := runStages(ctx,

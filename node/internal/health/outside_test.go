@@ -173,7 +173,7 @@ func TestOutsideTimeIsCommittedInFewEntries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWatched(t)
 		entries := 0
-		u := &OutsideUsage{Self: fixture.NodeA, Outside: w.Outside, View: f.View, Logger: fixture.Quiet()}
+		u := &OutsideUsage{Self: fixture.NodeA, Outside: w.Outside, Logger: fixture.Quiet()}
 		u.Commit = func(_ context.Context, e fsm.Entry) (fsm.Result, error) {
 			entries++
 			return f.ApplyEntry(e), nil

@@ -118,7 +118,6 @@ func (o *Outside) takeUsed() (used []fsm.OutsideTime) {
 type OutsideUsage struct {
 	Self    string // this node's ID
 	Outside *Outside
-	View    func() fsm.View
 	Commit  func(context.Context, fsm.Entry) (fsm.Result, error)
 	Logger  *slog.Logger
 }
