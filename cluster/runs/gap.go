@@ -33,7 +33,7 @@ func HeldBack(isReverted bool, attempt int, why, paths message.Message, command 
 var gaps = message.Causes[Gap]{
 	"resume.held_back":         GapSaveReverted,
 	"resume.held_back_damaged": GapSaveDropped,
-	// Older releases stored these.
+	// Stored by earlier releases.
 	"resume.file_reverted": GapSaveReverted,
 	"resume.file_left_out": GapSaveDropped,
 }

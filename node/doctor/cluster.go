@@ -120,9 +120,6 @@ func (c *Cluster) ask(ctx context.Context, n *fsm.Node) (r report) {
 	if err == nil {
 		return r
 	}
-	if status, ok := errors.AsType[*peer.StatusError](err); ok && status.Status == http.StatusNotFound {
-		return report{Findings: []Finding{skipped(checkJob, message.New("doctor.too_old", "version", n.Version), message.New("doctor.upgrade"))}}
-	}
 	c.Logger.InfoContext(ctx, "could not check a machine", "node", n.Name, "error", err)
 	return report{Findings: []Finding{failed(checkJob, message.New("doctor.no_response"), message.New("doctor.see_nodes"))}}
 }

@@ -39,19 +39,16 @@ func expectFindings(t *testing.T, found []Finding, want ...string) {
 func TestChecksOfOtherMachines(t *testing.T) {
 	servers := map[string]string{}
 	for name, c := range map[string]*Cluster{
-		"old":     nil,
 		"works":   {TestJob: func(context.Context) (string, error) { return "ana", nil }},
 		"fails":   {TestJob: func(context.Context) (string, error) { return "ana", errors.New("no space left") }},
 		"hangs":   {TestJob: func(context.Context) (string, error) { return "ana", fmt.Errorf("wait: %w", context.DeadlineExceeded) }},
 		"no-exec": {NoExec: true},
 	} {
 		mux := http.NewServeMux()
-		if c != nil {
-			c.View = fsm.New().View
-			c.Unable = func() (none message.Message) { return none }
-			c.Certificates = &tlscert.Store{}
-			c.Mount(mux)
-		}
+		c.View = fsm.New().View
+		c.Unable = func() (none message.Message) { return none }
+		c.Certificates = &tlscert.Store{}
+		c.Mount(mux)
 		server := httptest.NewServer(mux)
 		t.Cleanup(server.Close)
 		servers[name] = server.Listener.Addr().String()
@@ -66,10 +63,10 @@ func TestChecksOfOtherMachines(t *testing.T) {
 	}, logger)}
 	defer c.Peers.Close()
 	for name, want := range map[string]string{
-		"old": "skipped: its cvlab (v1) is too old", "works": "ok: ran as ana", "fails": "failed: no space left", "hangs": "failed: did not finish within 1m",
+		"works": "ok: ran as ana", "fails": "failed: no space left", "hangs": "failed: did not finish within 1m",
 		"no-exec": "skipped: --server-only", "offline": "failed: does not respond",
 	} {
-		expectFindings(t, c.ask(t.Context(), &fsm.Node{ID: name, Version: "v1"}).Findings, want)
+		expectFindings(t, c.ask(t.Context(), &fsm.Node{ID: name}).Findings, want)
 	}
 }
 

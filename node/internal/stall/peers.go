@@ -62,12 +62,6 @@ func request[T any](ctx context.Context, w *Watcher, node, path string, token fs
 	return v, err
 }
 
-// isOlderNode reports whether a request failed because the node does not know its path.
-func isOlderNode(err error) bool {
-	status, ok := errors.AsType[*peer.StatusError](err)
-	return ok && status.Status == http.StatusNotFound
-}
-
 func (w *Watcher) localRecord(_ context.Context, token fsm.Token) (*record, error) {
 	return loadOptional[record](w.machine, token, recordFile)
 }

@@ -40,8 +40,6 @@ func (w *Watcher) capture(ctx context.Context, a *fsm.Attempt, path string) api.
 			name = n.Name
 		}
 		switch err := errs[i]; {
-		case isOlderNode(err):
-			problems = append(problems, message.New("stall.older_node", "node", name))
 		case err != nil:
 			w.o.Logger.InfoContext(ctx, "could not read stacks", "token", a.Token.String(), "node", name, "error", err)
 			problems = append(problems, message.New("stall.node_failed", "node", name))
@@ -79,7 +77,7 @@ func (w *Watcher) Saved(ctx context.Context, a *fsm.Attempt) (newest *api.Stacks
 		for _, path := range paths {
 			saved, failed := request(ctx, w, p.Node, path, a.Token, w.localSaved(path))
 			switch {
-			case failed != nil && !isOlderNode(failed):
+			case failed != nil:
 				err = errors.Join(err, failed)
 			case saved != nil && (here == nil || saved.At.After(here.At)):
 				here, newest = saved, saved

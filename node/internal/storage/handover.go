@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/http"
 	"slices"
 	"sync"
 	"time"
@@ -61,7 +60,7 @@ func (s *Service) HandOver(ctx context.Context, v fsm.View, node, by string) (ap
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	st, err := ask(ctx, s, node, handoverPath, by, s.progress)
-	refusal, responded := errors.AsType[*peer.StatusError](err)
+	_, responded := errors.AsType[*peer.StatusError](err)
 	switch {
 	case err == nil:
 		st.Left = describe(v, node, st.Only)
@@ -69,7 +68,7 @@ func (s *Service) HandOver(ctx context.Context, v fsm.View, node, by string) (ap
 			st.SingleCopy = &single
 		}
 		return st.Handover, nil
-	case responded && refusal.Status == http.StatusNotFound, !responded && node != s.self && !s.Trees.Online()[node]:
+	case !responded && node != s.self && !s.Trees.Online()[node]:
 		return unavailable, nil
 	}
 	return unavailable, err

@@ -64,7 +64,7 @@ func (e *EarlierHook) Populate(ctx context.Context, o hook.Request) (none hook.R
 func (e *EarlierHook) bringOne(ctx context.Context, user string, f fsm.EarlierFile, root *os.Root) error {
 	for _, a := range e.Replica.View().MayHoldChosen(f) {
 		err := e.Source.Bring(ctx, user, a, f.Path, root, f.Name)
-		// Before state version 19, the path in an unfinished run was stored as the user wrote it,
+		// As stored by earlier releases, the path in an unfinished run is what the user wrote,
 		// and may be relative to the directory in which shipped code started. Hidden names are
 		// excluded, because runaccess protects copies of code/.git only by that full path.
 		if errors.Is(err, fs.ErrNotExist) && !strings.HasPrefix(f.Path, ".") {
