@@ -87,6 +87,7 @@ func TestStopOfWorkInTheBackground(t *testing.T) {
 }
 
 func TestARequestNeverKills(t *testing.T) {
+	needs.Slow(t)
 	for _, c := range []struct {
 		name    string
 		argv    []string

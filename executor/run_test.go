@@ -77,7 +77,7 @@ func TestHowAJobEnds(t *testing.T) {
 
 func TestOutputArrivesByteForByte(t *testing.T) {
 	t.Parallel()
-	const size = 100 << 20
+	size := needs.Rounds(100) << 20
 	b := newBench(t)
 	b.start(b.job("1-1", os.Args[0], "play", "write", fmt.Sprint(size)))
 	e := b.wait("1-1")
@@ -90,7 +90,7 @@ func TestOutputArrivesByteForByte(t *testing.T) {
 	defer f.Close()
 	got := sha256.New()
 	n, err := io.Copy(got, f)
-	if err != nil || n != size || e.LogSize != size {
+	if err != nil || n != int64(size) || e.LogSize != n {
 		t.Fatalf("got %d bytes (record says %d), want %d: %v", n, e.LogSize, size, err)
 	}
 	if !slices.Equal(got.Sum(nil), want.Sum(nil)) {

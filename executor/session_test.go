@@ -169,11 +169,13 @@ func TestSessionTerminal(t *testing.T) {
 		t.Helper()
 		_, err := io.WriteString(keys, typed)
 		check(t, err)
-		var shown string
-		for !strings.Contains(shown, want) {
+		var shown strings.Builder
+		for found := false; !found; {
 			line, err := screen.ReadString('\n')
-			if shown += line; err != nil || strings.Contains(shown, "echo") {
-				t.Fatalf("waiting for %q without an echo: %v\n%s", want, err, shown)
+			shown.WriteString(line)
+			found = strings.Contains("\n"+line, want)
+			if err != nil || strings.Contains(line, "echo") {
+				t.Fatalf("waiting for %q without an echo: %v\n%s", want, err, &shown)
 			}
 		}
 	}

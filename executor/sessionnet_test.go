@@ -104,6 +104,7 @@ func (b *bench) serveSessions() (port int) {
 }
 
 func TestSessionWithOpenSSH(t *testing.T) {
+	needs.Slow(t)
 	needs.Program(t, "ssh", "openssh-client")
 	needs.Program(t, "rsync", "rsync")
 	t.Parallel()

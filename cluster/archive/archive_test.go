@@ -18,6 +18,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/testlib/leaks"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/executor/testlib/powerloss"
 	"github.com/deveronica/cvlab/fsm"
 )
@@ -208,7 +209,7 @@ func TestSwappedWhileRead(t *testing.T) {
 		done <- nil
 	}
 	wait := startSwapping(swapping)
-	for range 10_000 {
+	for range needs.Rounds(10_000) {
 		f, err := m.Open(t.Context(), m.run, "x")
 		if err != nil {
 			continue

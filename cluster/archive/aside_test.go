@@ -35,6 +35,7 @@ func keptFiles(t *testing.T, dir string) []string {
 
 // Whatever becomes of one of its files, an archive opens and takes what comes: what it has it gives rightly or not at all.
 func TestDamagedArchiveOpens(t *testing.T) {
+	needs.Slow(t)
 	m := newMachine(t, "a")
 	want := map[string]string{"train.py": "print(1)\n", "big.bin": string(noise(9, 1<<20))}
 	digest, err := m.Save(t.Context(), files(want))

@@ -18,6 +18,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 const (
@@ -102,6 +103,7 @@ func endedOnA(t *testing.T, machines int, links ...string) (*lab, *machine) {
 }
 
 func TestDamagedOriginalIsReadFromACopy(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	want := intactWeights()
 	for name, intact := range map[string]func(*testing.T, *machine, runs.Ref) bool{
@@ -291,6 +293,7 @@ func TestScrubContinuesAfterARestart(t *testing.T) {
 }
 
 func TestRepairLeavesTheChangesOfUsers(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	for name, change := range map[string]func(*testing.T, *machine){
 		"rewritten":     func(t *testing.T, m *machine) { m.write(t, rottenFile, "pruned") },

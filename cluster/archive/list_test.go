@@ -14,6 +14,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/rundir"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -75,6 +76,7 @@ func (r aRun) pages(t *testing.T, limit int) (paths []string, omitted, count int
 
 // However a run's files are cut into pages, each is there once, and nothing that is no file is followed.
 func TestPagesHoldEveryFileOnce(t *testing.T) {
+	needs.Slow(t)
 	var files []string
 	for i := range 300 {
 		files = append(files, fmt.Sprintf("many/%04d", i))
@@ -134,6 +136,7 @@ func TestPagesHoldEveryFileOnce(t *testing.T) {
 
 // A page of a directory with very many names is a page, and says that more follow.
 func TestManyTinyFilesAreCutIntoPages(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	run := newRun(t)
 	dir := run.dir

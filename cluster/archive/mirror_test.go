@@ -11,6 +11,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive/internal/peer"
 	"github.com/deveronica/cvlab/cluster/archive/internal/transfer"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -38,6 +39,7 @@ func (c shortRuns) Dial(ctx context.Context, node string) (net.Conn, error) {
 }
 
 func TestManyShortRunsShareConnections(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	var made atomic.Pointer[[]runs.Ref]
 	var dials atomic.Int64

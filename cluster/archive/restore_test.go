@@ -331,6 +331,7 @@ func TestFilesThatCannotBeCopiedAreNamed(t *testing.T) {
 }
 
 func TestSparseFilesStaySparse(t *testing.T) {
+	needs.Slow(t)
 	const size = 32 << 20
 	tr := newTraining(t, 2)
 	tr.a.write(t, "data.mdb", "head")

@@ -18,6 +18,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/supervisor"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/worker/internal/checkpoint"
 )
@@ -343,6 +344,7 @@ func TestZombiesPublishNothing(t *testing.T) {
 
 // A job puts what it wants into its directory. Nothing outside of it is read, nothing hangs, and the next good one counts.
 func TestBadCheckpoints(t *testing.T) {
+	needs.Slow(t)
 	secret := filepath.Join(t.TempDir(), "secret")
 	if err := os.MkdirAll(filepath.Join(secret, "checkpoints"), 0o755); err != nil {
 		t.Fatal(err)
@@ -423,6 +425,7 @@ func TestBadCheckpoints(t *testing.T) {
 }
 
 func TestTooManyFilesAreNotRead(t *testing.T) {
+	needs.Slow(t)
 	tell(t, func(t *testing.T, l *lab) {
 		l.start()
 		r := l.begun()

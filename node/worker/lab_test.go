@@ -41,6 +41,7 @@ type lab struct {
 }
 
 func newLab(t *testing.T) *lab {
+	t.Setenv("HOME", t.TempDir()) // a later attempt searches it for checkpoints
 	s := &story{}
 	dir := t.TempDir()
 	member := newMember(t, s)

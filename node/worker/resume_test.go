@@ -19,6 +19,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
@@ -94,6 +95,7 @@ func inode(t *testing.T, path string) uint64 {
 
 // What is no longer what was published is passed over, whatever was done to it.
 func TestDamagedCheckpointsArePassedOver(t *testing.T) {
+	needs.Slow(t)
 	for name, damage := range map[string]func(r *run, manifest string){
 		"a byte is another one": func(r *run, _ string) { r.write(r.ckpt("e2"), "tvo") },
 		"it is shorter":         func(r *run, _ string) { r.must(os.Truncate(r.ckpt("e2"), 1)) },

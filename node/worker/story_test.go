@@ -11,6 +11,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/supervisor"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -185,7 +186,7 @@ func TestDamagedRecords(t *testing.T) {
 		tell(t, func(t *testing.T, l *lab) {
 			o := damage(l, true)
 			l.start()
-			l.after(24 * time.Hour)
+			l.after(time.Duration(needs.Rounds(24)) * time.Hour)
 			if a := l.member.order(o.Attempt.Token).Attempt; a.State != fsm.AttemptStarted || l.member.triedTimes("finish") != 0 {
 				t.Fatalf("an attempt that may run was reported: %s %q", a.State, a.Class)
 			}

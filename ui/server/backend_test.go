@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/http"
 	"os"
+	"runtime/debug"
 	"slices"
 	"sync"
 	"testing"
@@ -19,7 +20,10 @@ import (
 	"github.com/deveronica/cvlab/ui/server/signin"
 )
 
-func TestMain(m *testing.M) { os.Exit(leaks.Verify(m.Run())) }
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(400) // each test builds a server, and the heap is small
+	os.Exit(leaks.Verify(m.Run()))
+}
 
 // lab is a server with a fake cluster, and map-based fakes for machines and output.
 type lab struct {

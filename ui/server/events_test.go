@@ -232,6 +232,7 @@ func openStream(t *testing.T, url, token, last string) *http.Response {
 
 // A reader that reads nothing holds up nobody: the state changes, and others hear of it.
 func TestSlowReaderHoldsUpNobody(t *testing.T) {
+	needs.Slow(t)
 	l := newLab(t)
 	url := l.serve()
 	conn, err := net.Dial("tcp", strings.TrimPrefix(url, "http://"))

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
@@ -59,7 +60,7 @@ func TestEveryCellFindsItsRow(t *testing.T) {
 		`1e-05`, `0.1`, `-3`, `"007"`, `true`, `false`, `null`, `""`, `"a b"`, `"a,b"`, `"say \"hi there\" now"`,
 		`"it's"`, `"a=b<c"`, `"ViT-B/16"`, `"고양이"`, `[1,2]`, `["a b","c"]`, `"a\\b"`,
 	}
-	for seed := range uint64(4) {
+	for seed := range uint64(needs.Rounds(4)) {
 		l := newLab(t)
 		random := rand.New(rand.NewPCG(seed, 0))
 		pick := func(list ...string) string { return list[random.IntN(len(list))] }

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
@@ -84,6 +85,7 @@ func junk(n int) []byte {
 
 // Large binary output comes through to the last byte, whole or live, in pieces of bounded size.
 func TestLargeBinaryLogs(t *testing.T) {
+	needs.Slow(t)
 	l := newLab(t)
 	id := l.submit("ana", fsm.Spec{Project: "cats"})
 	token := l.start(id)

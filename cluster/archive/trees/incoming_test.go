@@ -62,6 +62,7 @@ func TestATreeWithoutContent(t *testing.T) {
 }
 
 func TestANewVersionSendsOnlyWhatChanged(t *testing.T) {
+	needs.Slow(t)
 	first, second := noise(1, PieceSize), noise(2, PieceSize)
 	dir := files{"same": first + "1", "edited": second + "tail", "m.py": "module", "touched": "text"}.writeTo(t, images(600).create(t))
 	a, b := openCache(t, Config{}), openCache(t, Config{})
@@ -169,6 +170,7 @@ func TestPiecesAreVerifiedAndServedAsTheyArrive(t *testing.T) {
 }
 
 func TestResume(t *testing.T) {
+	needs.Slow(t)
 	a := openCache(t, Config{})
 	dir := files{"large": noise(1, PieceSize+9), "link": "-> large"}.writeTo(t, images(600).create(t))
 	id := scan(t, a, dir, pets).ID

@@ -8,9 +8,11 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/executor/lib/proc"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 func TestHolesAndHardLinksTakeNoRoom(t *testing.T) {
+	needs.Slow(t)
 	dir := files{"small": "s", "hollow": "", "middle": "", "same": "text", "text": "text", "empty": "", "z/": "", "dense": noise(1, 1<<20)}.create(t)
 	f, err := os.OpenFile(dir+"/middle", os.O_WRONLY, 0)
 	must(t, err)

@@ -254,6 +254,7 @@ func TestAViewKnowsThatATreeHasNoLink(t *testing.T) {
 }
 
 func TestLinksBeyondTheLimits(t *testing.T) {
+	needs.Slow(t)
 	content := files{"raw/d/file": "text", "raw/d/.env": "A=1", "set/z": "-> ../raw", "empty/": ""}
 	for i := range maxParts {
 		content[fmt.Sprint("set/", i)] = "-> ../empty"

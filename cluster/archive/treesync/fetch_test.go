@@ -74,6 +74,7 @@ func TestFetchManifestAllowsAdoption(t *testing.T) {
 
 // With files of 500 bytes, the whole manifest would be a tenth of the tree.
 func TestNewVersionSendsOnlyItsChanges(t *testing.T) {
+	needs.Slow(t)
 	const files, size = 2000, 500
 	l := &lab{TB: t}
 	dir := l.dataset(files, size, 0)
@@ -117,6 +118,7 @@ func corrupt(_ context.Context, p []byte) ([]byte, error) {
 }
 
 func TestFetchContinuesFromAnotherHolder(t *testing.T) {
+	needs.Slow(t)
 	for name, fault := range map[string]func(context.Context, []byte) ([]byte, error){"dies": die, "stalls": stall, "corrupts": corrupt} {
 		t.Run(name, func(t *testing.T) {
 			l := &lab{TB: t}
@@ -309,6 +311,7 @@ func TestFullDiskIsNotBlamedOnTheSource(t *testing.T) {
 }
 
 func TestSwarmTakesOneCopyFromTheOrigin(t *testing.T) {
+	needs.Slow(t)
 	l := &lab{TB: t}
 	dir := l.dataset(0, 0, 10)
 	origin := l.machine()

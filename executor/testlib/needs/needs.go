@@ -35,8 +35,8 @@ func Machine(t testing.TB) {
 	}
 }
 
-// Slow marks a test that takes more than about three seconds, which keeps "go test ./..." short. It
-// runs with CVLAB_TEST=all, and whenever -run or -bench selects it.
+// Slow marks a test that takes more than about three seconds, or half a second of CPU time, which
+// keeps "go test ./..." short. It runs with CVLAB_TEST=all, and whenever -run or -bench selects it.
 func Slow(t testing.TB) {
 	t.Helper()
 	selects := func(name string) bool { return flag.Lookup(name).Value.String() != "" }
@@ -45,10 +45,10 @@ func Slow(t testing.TB) {
 	}
 }
 
-// QuickProperties makes the package's property tests try 20 fixed cases, as .ci/quick does, unless
-// All is true or rapid's own variables or flags say otherwise. Call it from TestMain.
+// QuickProperties makes the package's property tests try five fixed cases, unless All is true or
+// rapid's own variables or flags say otherwise. Call it from TestMain.
 func QuickProperties() error {
-	for name, value := range map[string]string{"checks": "20", "seed": "1"} {
+	for name, value := range map[string]string{"checks": "5", "seed": "1"} {
 		if All() || os.Getenv("RAPID_"+strings.ToUpper(name)) != "" {
 			continue
 		}

@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -101,7 +102,7 @@ func TestOldExperimentsWaitForTheLeaderEpoch(t *testing.T) {
 		l.must(&fsm.NewRecoveryEpoch{Node: gpu1})
 		l.change(func() { l.refuse = func(c fsm.Command) bool { _, epoch := c.(*fsm.LeaderEpoch); return epoch } })
 		l.win(1)
-		l.reports(time.Hour, gpu1, gpu2)
+		l.reports(time.Duration(needs.Rounds(60))*time.Minute, gpu1, gpu2)
 		if l.attempt(old) != nil {
 			t.Error("assigned by a leader that has heard nobody")
 		}

@@ -43,7 +43,10 @@ func explore(seeds int, r rules) (overlap string, takeovers int) {
 }
 
 func TestNoTwoAttemptsExecute(t *testing.T) {
-	seeds := needs.Rounds(10_000 / slowdown)
+	seeds := 100
+	if needs.All() {
+		seeds = 10_000 / slowdown
+	}
 	overlap, takeovers := explore(seeds, rules{})
 	if overlap != "" {
 		t.Fatal(overlap)

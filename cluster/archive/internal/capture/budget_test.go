@@ -12,6 +12,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive/internal/snapshot"
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 const bound = 10 * time.Minute
@@ -51,6 +52,7 @@ func (j *fakeJob) wantStored(name string, want int) {
 }
 
 func TestSavesAreStoredWithinTheBound(t *testing.T) {
+	needs.Slow(t)
 	const most = 4                                    // snapshots
 	for _, period := range []int{20, 120, 290, 700} { // in seconds
 		t.Run(fmt.Sprint(period), func(t *testing.T) {
@@ -171,6 +173,7 @@ func TestLargeOpenFileWaitsWithItsSave(t *testing.T) {
 }
 
 func TestMinorChangesWaitInALargeDirectory(t *testing.T) {
+	needs.Slow(t)
 	withBudget(t, func(j *fakeJob) {
 		for i := range 5000 {
 			j.must(os.WriteFile(j.path(fmt.Sprint(i, ".png")), nil, 0o644))

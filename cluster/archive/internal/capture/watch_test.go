@@ -11,10 +11,12 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/snapshot"
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 // Once the rhythm of a job is known, snapshots keep coming, and each has the files of one save.
 func TestSnapshotsHaveWholeSaves(t *testing.T) {
+	needs.Slow(t)
 	for name, c := range map[string]struct {
 		files       int
 		gap, pause  int  // between files and between saves, in ticks of 10 ms
@@ -76,6 +78,7 @@ func TestSnapshotsHaveWholeSaves(t *testing.T) {
 
 // The short pauses within one save do not make a job look like one that saves all the time.
 func TestLongSaveIsNotCapturedInParts(t *testing.T) {
+	needs.Slow(t)
 	slowFiles := func(j *fakeJob, writes int, names ...string) {
 		j.writes++
 		var files []*os.File
@@ -144,6 +147,7 @@ func TestLongSaveIsNotCapturedInParts(t *testing.T) {
 
 // A job that never pauses for a second gets snapshots, however it names its checkpoints.
 func TestQuickSavesAreCaptured(t *testing.T) {
+	needs.Slow(t)
 	for name, c := range map[string]struct {
 		step  func(i int) string
 		saves int

@@ -15,11 +15,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/executor/testlib/powerloss"
 )
 
 var (
-	histories = flag.Uint64("histories", 60, "number of histories")
+	histories = flag.Uint64("histories", uint64(needs.Rounds(60)), "number of histories")
 	firstSeed = flag.Uint64("seed", 1, "seed of the first history")
 	steps     = flag.Int("steps", 7, "number of steps in a history")
 	showLog   = flag.Bool("log", false, "print the archives' log with the steps of a failed history")

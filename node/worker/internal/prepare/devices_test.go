@@ -72,6 +72,7 @@ func TestSelectionsBecomePositionsAmongTheRunsGPUs(t *testing.T) {
 }
 
 func TestEveryWayToSelectGPUsIsTranslated(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	python := needs.Python(t, "sys")
@@ -135,6 +136,7 @@ func unusedPort(t *testing.T) string {
 
 // The simulated store does not listen, like one whose rank 0 is still starting.
 func TestRunsThatNameOnePortGetDifferentOnes(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	python := needs.Python(t, "sys")

@@ -197,6 +197,7 @@ print("changed:", os.stat("data/VOCdevkit/VOC2012/JPEGImages/1.jpg").st_ctime_ns
 // Users may have their own sitecustomize, in their environment or on PYTHONPATH. It behaves as it
 // does without cvlab.
 func TestPythonStartsAsItDoesElsewhere(t *testing.T) {
+	needs.Slow(t)
 	w := barePreparer(t, Kit{})
 	venv := filepath.Join(t.TempDir(), "venv")
 	if out, err := exec.Command("/usr/bin/python3", "-m", "venv", "--without-pip", venv).CombinedOutput(); err != nil {

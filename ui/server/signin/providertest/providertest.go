@@ -52,10 +52,13 @@ type Provider struct {
 	requests      map[string]url.Values // authorization requests by code
 }
 
+// signingKey returns the key of all providers, because generating one takes a tenth of a second.
+var signingKey = sync.OnceValues(func() (*rsa.PrivateKey, error) { return rsa.GenerateKey(rand.Reader, 2048) })
+
 // New starts a provider, which stops when the test ends.
 func New(t testing.TB, o Options) *Provider {
 	t.Helper()
-	key, err := rsa.GenerateKey(rand.Reader, 2048)
+	key, err := signingKey()
 	if err != nil {
 		t.Fatal(err)
 	}
