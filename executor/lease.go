@@ -2,7 +2,6 @@ package executor
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -36,25 +35,18 @@ func (r *Runner) Renew(ctx context.Context, token string, sent time.Duration) er
 // answer. Revoking what has ended does nothing.
 func (r *Runner) Revoke(ctx context.Context, token, why string) error {
 	zero := 0.0
-	err := r.end(ctx, token, supervisor.Request{Op: supervisor.OpRevoke, Why: why, GraceS: &zero})
-	if errors.Is(err, supervisor.ErrRefused) { // of a version that knows no leases
-		err = r.end(ctx, token, supervisor.Request{Op: supervisor.OpStop, Why: why, GraceS: &zero})
-	}
-	if err != nil {
+	if err := r.end(ctx, token, supervisor.Request{Op: supervisor.OpRevoke, Why: why, GraceS: &zero}); err != nil {
 		return fmt.Errorf("revoke attempt %s: %w", token, err)
 	}
 	return nil
 }
 
 // Freeze lets nothing of an attempt execute any more, whatever the cluster says later; why is told to people. It is undone
-// only by ending the attempt. A supervisor that cannot freeze kills it instead. Freezing what has ended does nothing.
+// only by ending the attempt. Freezing what has ended does nothing.
 func (r *Runner) Freeze(ctx context.Context, token, why string) error {
 	a, err := r.lookup(token)
 	if err == nil {
 		_, err = supervisor.Ask(ctx, a.dir, a.rec.Nonce, supervisor.Request{Op: supervisor.OpFreeze, Why: why})
-		if errors.Is(err, supervisor.ErrRefused) { // of a version that does not know how
-			return r.Revoke(ctx, token, why)
-		}
 		err = r.unlessEnded(a, err)
 	}
 	if err != nil {
