@@ -7,18 +7,16 @@ type Scheduling struct {
 	// Packing lets small experiments share a GPU.
 	Packing bool `json:"packing"`
 	// TimeSlicing lets a waiting experiment borrow the GPUs of a resumable run that has held them
-	// for at least MinSlice seconds. TimeSlicingAvailable is false until the cluster has been
-	// upgraded to state version 17, which both settings and Limit.High require.
-	TimeSlicing          bool    `json:"time_slicing"`
-	MinSlice             float64 `json:"min_slice_s"`
-	TimeSlicingAvailable bool    `json:"time_slicing_available"`
+	// for at least MinSlice seconds.
+	TimeSlicing bool    `json:"time_slicing"`
+	MinSlice    float64 `json:"min_slice_s"`
 	// AvoidOutside keeps runs off GPUs on which someone else has computed outside the queue in the
-	// last ten minutes. It requires state version 18, which AvoidOutsideAvailable reports.
-	AvoidOutside          bool `json:"avoid_outside"`
+	// last ten minutes.
+	AvoidOutside bool `json:"avoid_outside"`
+	// These are always true. The clients of release 23094862 disable the settings without them.
+	Available             bool `json:"available"`
+	TimeSlicingAvailable  bool `json:"time_slicing_available"`
 	AvoidOutsideAvailable bool `json:"avoid_outside_available"`
-	// Available is false until the cluster has been upgraded to state version 7. Until then, the
-	// settings cannot be changed and no reservations can be made.
-	Available bool `json:"available"`
 }
 
 // SchedulingPatch changes the settings that are present in it.
