@@ -14,11 +14,11 @@ import (
 // writeLater writes what comes after all that is there now, also by a clock that has coarse steps.
 func (m *machine) writeLater(t *testing.T, name, text string) {
 	t.Helper()
-	m.write(t, name, text)
+	partial := name + ".tmp" // the watcher reads a manifest only once
+	m.write(t, partial, text)
 	later := time.Now().Add(time.Second)
-	if err := os.Chtimes(m.path(name), later, later); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.Chtimes(m.path(partial), later, later))
+	must(t, os.Rename(m.path(partial), m.path(name)))
 }
 
 // A job removes its checkpoints faster than they are copied. Others keep the newest that they have whole until a newer one has come.
