@@ -27,7 +27,7 @@ func TestACopyOfALiveNodeNeverOpensItsLog(t *testing.T) {
 	original.stop()
 	copied := original.clone()
 	original.start(again)
-	if err := copied.tryStart(again); !errors.Is(err, ErrDuplicate) || !strings.Contains(err.Error(), "cvlab node reset-identity") {
+	if err := copied.tryStart(again); !errors.Is(err, ErrDuplicate) || !strings.Contains(err.Error(), "cvlab machine reset-identity") {
 		t.Fatalf("the copy started: %v", err)
 	}
 	// Also when the original has moved since, and only the others know where it is.
@@ -96,7 +96,7 @@ func TestACopyCannotJoinItsOriginal(t *testing.T) {
 	first.start(again)
 	second := newMachine(t, "second")
 	second.start(joining(first.addr, newToken(t, first, 1)))
-	if err := copied.tryStart(joining(first.addr, newToken(t, first, 1))); !errors.Is(err, ErrDuplicate) || !strings.Contains(err.Error(), "cvlab node reset-identity") {
+	if err := copied.tryStart(joining(first.addr, newToken(t, first, 1))); !errors.Is(err, ErrDuplicate) || !strings.Contains(err.Error(), "cvlab machine reset-identity") {
 		t.Fatalf("with its own cluster it joins its original: %v", err)
 	}
 	if _, err := recovery.SetAsideCluster(copied.dir); err != nil {
@@ -104,7 +104,7 @@ func TestACopyCannotJoinItsOriginal(t *testing.T) {
 	}
 	for _, peer := range []*machine{first, second} {
 		err := copied.tryStart(joining(peer.addr, newToken(t, first, 1)))
-		if err == nil || !strings.Contains(err.Error(), "cvlab node reset-identity") {
+		if err == nil || !strings.Contains(err.Error(), "cvlab machine reset-identity") {
 			t.Fatalf("it joins through %s: %v", peer.name, err)
 		}
 	}

@@ -191,7 +191,7 @@ func accessIsAudited(t *testing.T) *lab {
 		l.now = l.now.Add(c.after)
 		r := l.apply(fsm.Entry{By: c.by, Command: &fsm.RecordAccess{Experiment: id, Via: c.via}})
 		for line := range l.state.View().Audit(0) {
-			want := "entered experiment 1 of ana (" + c.via + ", rank 0)"
+			want := "entered run 1 of ana (" + c.via + ", rank 0)"
 			if (line.Index == r.Index) != c.newLine || (c.newLine && (line.By != c.by || line.Sentence.String() != want)) {
 				t.Errorf("%+v: the newest line is %+v", c, line)
 			}

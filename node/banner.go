@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"slices"
 	"time"
@@ -107,7 +108,7 @@ func (n *Node) cards() message.Message {
 		return message.Plain("unknown: the driver has not responded yet")
 	}
 	if len(r.GPUs) == 0 {
-		return message.New("cli.banner_no_gpus", "slots", n.o.CPUSlots)
+		return message.Plain(fmt.Sprintf("none; runs use %d CPU slots", n.o.CPUSlots))
 	}
 	return message.Plain(gpu.Summary(r.GPUs) + " (" + r.Source + ")")
 }

@@ -28,7 +28,7 @@ type former struct {
 func (f *former) Run(ctx context.Context) error {
 	id, err := datadir.ReadFormer(f.dataDir)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		f.logger.WarnContext(ctx, "cannot read this machine's former identity; remove that node with: cvlab node remove NODE --it-is-off", "error", err)
+		f.logger.WarnContext(ctx, "cannot read this machine's former identity; remove that node with: cvlab machine remove MACHINE --it-is-off", "error", err)
 	}
 	// The file holds this node's own ID if discarding the identity was interrupted.
 	for err == nil && id != f.member.ID() {

@@ -40,7 +40,7 @@ func (n *Node) Leave(ctx context.Context, by string) error {
 		open++
 	}
 	if open > 0 {
-		return fmt.Errorf("%w: %d experiments are still running on it; wait for them to finish, or requeue them with: cvlab node leave --now", ErrStays, open)
+		return fmt.Errorf("%w: %d experiments are still running on it; wait for them to finish, or requeue them with: cvlab machine leave --now", ErrStays, open)
 	}
 	if err := datadir.NoteLeaving(n.o.DataDir, n.member.ClusterID()); err != nil {
 		return err

@@ -12,18 +12,18 @@ func TestAccountsFromTheCommandLine(t *testing.T) {
 		want string // substring of the output
 		code int
 	}{
-		{"cluster accounts", "all experiments ", 0},
+		{"cluster accounts", "all runs ", 0},
 		{"cluster accounts everybody", `"person" or "node"`, 2},
 		{"cluster accounts --ids 5", "FIRST-LAST", 2},
 		{"cluster accounts --ids 100000-200000", "containers", 1},
 		{"cluster accounts person --ids 2100000000-2100000999 --allow-setuid", "", 0},
 		{"cluster accounts --json", `"last_id": 2100000999`, 0},
 		{"cluster", "accounts ", 0},
-		{"user account ana kim.ana", "has no tokens or experiments", 1},
+		{"user account ana kim.ana", "has no tokens or runs", 1},
 		{"token create --user ana", "cvu_", 0},
 		{"user account ana", "Missing Unix account name", 2},
 		{"user account ana 0", "not a valid Unix account name", 1},
-		{"user account ana kim.ana", "run as kim.ana", 0},
+		{"user account ana kim.ana", "use the account kim.ana", 0},
 		{"user list --json", `"account": "kim.ana"`, 0},
 		{"user invite ana", "cvlab user invite ana --again", 1},
 		{"user invite bob --role boss", "viewer, member or admin", 2},
@@ -42,7 +42,7 @@ func TestAccountsFromTheCommandLine(t *testing.T) {
 		{"user remove stranger", "cvlab user list", 1},
 		{"user remove ana", "removed ana", 0},
 		{"user remove ana --json", `"running": []`, 0},
-		{"cluster accounts node --allow-setuid=false", "all experiments ", 0},
+		{"cluster accounts node --allow-setuid=false", "all runs ", 0},
 	} {
 		out, errs, code := m.cvlab(strings.Fields(c.args)...)
 		if code != c.code || !strings.Contains(out+errs, c.want) {

@@ -67,9 +67,6 @@ func TestAdviceForAMember(t *testing.T) {
 			out := ana.onTerminal("why", word(id))
 			return strings.Contains(out, "CPU cores in use; epoch 1 of 9") && strings.Contains(out, "cvlab stack "+word(id))
 		})
-		if out := m.must("why", word(id)); strings.Contains(out, "CPU cores") {
-			t.Errorf("piped output has changed:\n%s", out)
-		}
 	})
 	t.Run("undeliverable addresses get a warning", func(t *testing.T) {
 		const warning = "nothing will be delivered"

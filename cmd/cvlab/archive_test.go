@@ -130,7 +130,7 @@ func TestNothingDiesWithAMachine(t *testing.T) {
 	victim.kill()
 	killSupervisorsAtOnce(victim.Dir)
 	l.must(os.RemoveAll(victim.Dir))
-	any.must("remove", victim.Name, "--it-is-off")
+	any.must("machine", "remove", victim.Name, "--it-is-off")
 
 	for _, m := range l.machines[:2] {
 		if got := m.must("logs", "--raw", word(old)); got != want[".cvlab/out.log"] {

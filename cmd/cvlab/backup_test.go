@@ -22,19 +22,19 @@ func TestBackupAndRestore(t *testing.T) {
 	running := old.added(t, append(say("--name second --"), l.job("600", 0)...)...)
 	l.ended(old, running, fsm.Running)
 	file := filepath.Join(l.dir, "lab.backup")
-	old.expect(t, 0, say("backup %s", file), "2 experiments", "m1")
+	old.expect(t, 0, say("admin backup %s", file), "2 runs", "m1")
 	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("the file may be read by others: %v, %v", info, err)
 	}
-	if out := old.must("backup", "-"); !strings.Contains(out, `"first"`) {
+	if out := old.must("admin", "backup", "-"); !strings.Contains(out, `"first"`) {
 		t.Errorf("a pipe gets %.200s", out)
 	}
 	old.kill()
-	old.expect(t, exitFailed, say("restore %s", file), "cvlab up")
+	old.expect(t, exitFailed, say("admin restore %s", file), "cvlab up")
 
 	fresh := l.machine("m2", "--sim-gpus", "1")
-	fresh.expect(t, exitUsage, say("restore %s.not", file), "no such file")
-	fresh.expect(t, 0, say("restore %s --name m2", file), "m1", "--as-new")
+	fresh.expect(t, exitUsage, say("admin restore %s.not", file), "no such file")
+	fresh.expect(t, 0, say("admin restore %s --name m2", file), "m1", "--as-new")
 	fresh.start("up")
 	fresh.waitLed()
 	l.eventually(10*time.Second, "the line that adds a machine, with an address", func() bool {
@@ -42,7 +42,7 @@ func TestBackupAndRestore(t *testing.T) {
 		return strings.Contains(string(text), "cvlab join "+fresh.Mesh)
 	})
 	fresh.expect(t, 0, say("queue --all"), "first", "second", "1 completed")
-	fresh.expect(t, 0, say("remove m1 --it-is-off"))
+	fresh.expect(t, 0, say("machine remove m1 --it-is-off"))
 	l.letGo()
 	l.ended(fresh, running, fsm.Completed)
 }
@@ -69,14 +69,14 @@ func TestSecretsAfterRecoverAndRestore(t *testing.T) {
 	}
 	old, file := l.machines[0], filepath.Join(l.dir, "lab.backup")
 	set(old)
-	old.must("backup", file)
+	old.must("admin", "backup", file)
 	old.kill()
 	for _, path := range []string{file, filepath.Join(old.Dir, "raft", "raft.db"), old.Dir + ".log"} {
 		if text, err := os.ReadFile(path); err != nil || strings.Contains(string(text), "canary") {
 			t.Errorf("%s has a secret, or cannot be read: %v", path, err)
 		}
 	}
-	if out := old.must("recover", "--yes"); strings.Contains(out, "OWN_KEY") {
+	if out := old.must("admin", "recover", "--yes"); strings.Contains(out, "OWN_KEY") {
 		t.Errorf("a machine that has its key says:\n%s", out)
 	}
 	old.restart()
@@ -85,10 +85,10 @@ func TestSecretsAfterRecoverAndRestore(t *testing.T) {
 
 	lost := []string{"cvlab secret set OWN_KEY", "cvlab secret set --project cats TEAM_KEY", "mail server password"}
 	l.must(os.Remove(filepath.Join(old.Dir, "identity.key")))
-	old.expect(t, 0, say("recover"), lost...)
+	old.expect(t, 0, say("admin recover"), lost...)
 
 	fresh := l.machine("m2", "--sim-gpus", "1")
-	fresh.expect(t, 0, say("restore %s --name m2", file), lost...)
+	fresh.expect(t, 0, say("admin restore %s --name m2", file), lost...)
 	fresh.restart()
 	if out := fresh.must("secret", "list"); strings.Count(out, "set it again") != 2 {
 		t.Errorf("the list does not ask for both:\n%s", out)

@@ -46,8 +46,8 @@ func TestABrokenMachineDoesNotEatTheQueue(t *testing.T) {
 		devices, err := first.client().Devices(t.Context())
 		return err == nil && len(devices) == 3 && slices.ContainsFunc(devices[2].Faults, func(s string) bool { return strings.Contains(s, missing) })
 	})
-	for _, command := range []string{"devices", "doctor"} {
-		if out, _, _ := first.cvlab(command); !strings.Contains(out, missing) {
+	for _, command := range []string{"machine list", "doctor"} {
+		if out, _, _ := first.cvlab(strings.Fields(command)...); !strings.Contains(out, missing) {
 			t.Errorf("cvlab %s does not tell that the kit of m3 does not start:\n%s", command, out)
 		}
 	}
@@ -60,11 +60,11 @@ func TestABrokenMachineDoesNotEatTheQueue(t *testing.T) {
 	// No kit check detects this fault in advance. Runs that failed on m3 are rerun without using up
 	// retries.
 	ran = l.complete(first, api.AddRequest{Config: sweep + `cvlab: {command: 'if [ "$CVLAB_NODE" = m3 ]; then echo no data set here; exit 1; fi; sleep 1'}` + "\n"})
-	if out := first.must("devices"); ran["m3"] == 0 || !strings.Contains(out, "m3: Scheduling paused") || !strings.Contains(out, "no data set here") {
+	if out := first.must("machine", "list"); ran["m3"] == 0 || !strings.Contains(out, "m3: Scheduling paused") || !strings.Contains(out, "no data set here") {
 		t.Errorf("m3 ran %d, and nobody is told why it gets no more:\n%s", ran["m3"], out)
 	}
-	first.must("resume", "m3")
-	if out := first.must("devices"); strings.Contains(out, "Scheduling paused") {
+	first.must("machine", "resume", "m3")
+	if out := first.must("machine", "list"); strings.Contains(out, "Scheduling paused") {
 		t.Errorf("a person's word does not bring m3 back:\n%s", out)
 	}
 

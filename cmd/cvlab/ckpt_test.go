@@ -95,7 +95,7 @@ func TestTrainingGoesOnFromItsCheckpoint(t *testing.T) {
 		t.Errorf("published %+v", first)
 	}
 
-	host.must("drain", host.Name)
+	host.must("machine", "drain", host.Name)
 	l.must(syscall.Kill(pid, syscall.SIGKILL))
 	_, from = l.trained(id, 2)
 	l.wantResumed(id, 2, from, 1, others[0].Name)
@@ -128,8 +128,8 @@ func TestTrainingGoesOnFromItsCheckpoint(t *testing.T) {
 			t.Errorf("cvlab show does not say %q:\n%s", want, out)
 		}
 	}
-	if out := host.must("ckpt", "ls", word(id)); !strings.Contains(out, "checkpoints/epoch_0060.ckpt") || !strings.Contains(out, others[0].Name) {
-		t.Errorf("cvlab ckpt ls says:\n%s", out)
+	if out := host.must("files", word(id)); !strings.Contains(out, "checkpoints/epoch_0060.ckpt") || !strings.Contains(out, others[0].Name) {
+		t.Errorf("cvlab files says:\n%s", out)
 	}
 }
 

@@ -68,11 +68,11 @@ func TestDataBelowAClosedDirectory(t *testing.T) {
 		expectText(t, "a session", user.must("exec", word(id), "--", "sh", "-c", `ls "$CVLAB_RUN_DIR/code"`), "train.sh")
 		l.must(os.WriteFile(filepath.Join(s.Dir, "runs", word(id), "1", "go"), nil, 0o644))
 		l.waitStatus(s.machine, id, fsm.Completed)
-		expectText(t, "the checkpoints", user.must("ckpt", "ls", word(id)), "last.ckpt")
+		expectText(t, "the checkpoints", user.must("files", word(id)), "last.ckpt")
 	}
 
 	out, _, _ := s.cvlab("doctor") // the test's disk may be slow
-	expectText(t, "doctor", out, "✓ test job        m1: ran as nobody", "✓ accounts ", "✓ GPUs            5 simulated")
+	expectText(t, "doctor", out, "✓ test run        m1: ran as nobody", "✓ accounts ", "✓ GPUs            5 simulated")
 	for _, pattern := range []string{"runs/0", "people/65534*", "attempts/.once*"} {
 		if left, err := filepath.Glob(filepath.Join(s.Dir, pattern)); err != nil || left != nil {
 			t.Errorf("the test job left %v, %v", left, err)
@@ -92,7 +92,7 @@ func TestDataBelowAClosedDirectory(t *testing.T) {
 	needs.Disk(t, s.Dir+"/runs", "mode=711,nr_inodes=2")
 	s.restart()
 	out, _, code := s.cvlab("doctor")
-	if expectText(t, "doctor", out, "✗ test job        m1: failed: ", "no space left on device"); code != exitFailed {
+	if expectText(t, "doctor", out, "✗ test run        m1: failed: ", "no space left on device"); code != exitFailed {
 		t.Errorf("doctor exited with %d", code)
 	}
 }
@@ -108,12 +108,12 @@ func TestAClosedDirectoryWithoutMountNamespaces(t *testing.T) {
 	m.wrapper = []string{needs.Program(t, "setpriv", "util-linux"), "--bounding-set=-sys_admin", "--inh-caps=-sys_admin"}
 	m.restart()
 	id := l.submit(m, api.AddRequest{Command: []string{"true"}})
-	const problem, fix = "cannot run experiments: users cannot enter ", "--move-to /var/lib/cvlab"
+	const problem, fix = "cannot accept runs: users cannot enter ", "--move-to /var/lib/cvlab"
 	l.eventually(time.Minute, "the banner", func() bool {
 		log, err := os.ReadFile(m.Dir + ".log")
 		return err == nil && strings.Contains(string(log), "warning  this machine "+problem)
 	})
-	for _, command := range [][]string{{"why", word(id)}, {"devices"}, {"doctor"}} {
+	for _, command := range [][]string{{"why", word(id)}, {"machine", "list"}, {"doctor"}} {
 		l.eventually(time.Minute, "the fix from "+command[0], func() bool {
 			out, errs, _ := m.cvlab(command...)
 			return strings.Contains(out+errs, problem) && strings.Contains(out+errs, fix)

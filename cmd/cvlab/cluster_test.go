@@ -268,9 +268,9 @@ func TestTheOldSelfStaysWhileItMayRunSomething(t *testing.T) {
 	l.must(os.RemoveAll(wiped.Dir))
 	wiped.join(witness, strings.TrimSpace(witness.must("token", "create", "--join")))
 	l.eventually(30*time.Second, "people to be told", func() bool {
-		return strings.Contains(witness.must("cluster"), "cvlab node remove "+wiped.Name+" --it-is-off")
+		return strings.Contains(witness.must("cluster"), "cvlab machine remove "+wiped.Name+" --it-is-off")
 	})
-	witness.must("remove", wiped.Name, "--it-is-off")
+	witness.must("machine", "remove", wiped.Name, "--it-is-off")
 	l.eventually(30*time.Second, "the new self to have the name", func() bool {
 		s, err := witness.client().Cluster(t.Context())
 		if err != nil || len(s.Nodes) != 3 {

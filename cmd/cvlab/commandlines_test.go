@@ -87,12 +87,12 @@ func takesWords(cmd *cobra.Command) bool {
 
 func TestCheckCommand(t *testing.T) {
 	for line, valid := range map[string]bool{
-		"sudo cvlab node drain gpu1 --now":     true,
-		"cvlab --server gpu1 node list":        true,
+		"sudo cvlab machine drain gpu1 --now":  true,
+		"cvlab --server gpu1 machine list":     true,
 		"cvlab resumable 17 yes":               true,
 		"cvlab run --gpus 1 -- a --nonsense":   true,
 		"cvlab nonsense":                       false,
-		"cvlab node nonsense":                  false,
+		"cvlab machine nonsense":               false,
 		"cvlab ckpt nonsense":                  false,
 		"cvlab project list --keep 1y":         false,
 		"go run ./cmd/cvlab dev --nonsense":    false,

@@ -8,7 +8,7 @@ func TestContinueFromATerminal(t *testing.T) {
 	const start = `mkdir project; cd project
 put train.sh 'n=$(cat last.pt 2>/dev/null || echo 0)
 while [ $n -lt $2 ]; do n=$((n + 1)); echo "epoch $n val_acc=0.$n"; echo $n > last.pt; done'
-again() { cvlab rerun "$@" | sed -n 's/^experiment \([0-9]*\) added.*/\1/p'; }
+again() { cvlab rerun "$@" | sed -n 's/^run \([0-9]*\) added.*/\1/p'; }
 curve() { cvlab metrics $1 --csv | cut -d, -f2 | tail -n +2 | xargs; }
 refused() { if "$@" 2>&1 >/dev/null; then echo accepted; fi; }
 commit; a=$(hold -- sh train.sh --epochs 3); finish $a >&2
@@ -64,7 +64,7 @@ cvlab files $b >&2; cvlab get $b cvlab-backup-2 -o copies >&2; cat $(find copies
 	}, {
 		name: "an imported run",
 		script: start + `p=$(again $a --project old); cvlab wait $p >&2; cvlab project export old -o ~/export >&2; cvlab delete $p --yes >&2
-p=$(cvlab project import ~/export --project back | sed -n 's/.* imported as experiment //p')
+p=$(cvlab project import ~/export --project back | sed -n 's/.* imported as run //p')
 refused cvlab rerun $p --continue | grep -o 'was imported'
 b=$(again $p --continue --set epochs=5 --on-resume none); cvlab wait $b >&2; curve $b`,
 		want: "was imported\n0.1 0.2 0.3 0.4 0.5\n",
@@ -73,7 +73,7 @@ b=$(again $p --continue --set epochs=5 --on-resume none); cvlab wait $b >&2; cur
 		script: start + `put best.sh '. ./train.sh; cp last.pt best.pt'
 p=$(hold --project whole -- sh best.sh --epochs 3); finish $p >&2; b=$(again $p --continue --set epochs=5); cvlab wait $b >&2
 cvlab project export whole -o ~/whole >&2; cvlab delete $p $b --yes >&2
-b=$(cvlab project import ~/whole/whole/$b-* --project again | sed -n 's/.* imported as experiment //p')
+b=$(cvlab project import ~/whole/whole/$b-* --project again | sed -n 's/.* imported as run //p')
 curve $b; refused cvlab get $b:best | grep -o '.attempts/1/code/best.pt'`,
 		want: "0.1 0.2 0.3 0.4 0.5\n.attempts/1/code/best.pt\n",
 	}, {
@@ -96,7 +96,7 @@ cvlab retry $p >&2; cvlab wait $p >&2 || true; cvlab show $p | grep -c 'earlier 
 	}, {
 		name: "other guesses name the command",
 		script: start + `names() { want=$1; shift; "$@" 2>&1 | grep -c "cvlab rerun $a --continue --set epochs=$want"; }
-names 7 cvlab retry $a --set epochs=7; names 200 cvlab retry $a; names 200 cvlab resume $a
+names 7 cvlab retry $a --set epochs=7; names 200 cvlab retry $a; names 200 cvlab machine resume $a
 names 7 cvlab rerun $a --resume in-place --set epochs=7`,
 		want: "1\n1\n1\n1\n",
 	}})

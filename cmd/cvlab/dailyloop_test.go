@@ -49,7 +49,7 @@ deactivate; cd ~
 cvlab retry first --current; cvlab logs -f 3 | has 'augs 2.0' 'epoch 3/3'
 cvlab retry 3 --current 2>&1 | has 'not failed or cancelled'
 
-cvlab ckpt ls 2 | has epoch_1.pth.tar epoch_3.pth.tar
+cvlab files 2 | has epoch_1.pth.tar epoch_3.pth.tar
 cvlab get a:b:best 2>&1 | has 'val_acc was best' guess; cat epoch_2.pth.tar
 cvlab get 3:last >&2; cat epoch_3.pth.tar
 cvlab get 2 checkpoints/epoch_1.pth.tar >&2; cat epoch_1.pth.tar
@@ -71,9 +71,9 @@ cvlab get 4 -o ~/running >&2; (cd ~/running; find code -type f); cvlab cancel 4 
 cvlab rerun 2 --hold >&2; augs 3.0; touch -d tomorrow "$site"/augs-*
 cvlab rerun 5 --dry-run 2>&1 | has 'installed augs==3.0'
 `, "PYTHON="+python, "CVLAB_SERVER_URL=http://"+m.HTTP, "CVLAB_TOKEN="+l.tokenOf("ana"))
-	const want = `experiment 2 added to the queue: a:b
+	const want = `run 2 added to the queue: a:b
 augs 2.0 ignored
-experiment 3 added to the queue in place of 1; it starts from the beginning
+run 3 added to the queue in place of 1; it starts from the beginning
 epoch 2 lr 0.75
 epoch 3 lr 0.25
 epoch 1 lr 0.75

@@ -70,12 +70,12 @@ func TestDamageStory(t *testing.T) {
 	refusedWith(t, said, code, "copied from another machine", "cvlab machine reset-identity")
 	said, code = c.runs(nil, "up")
 	refusedWith(t, said, code, "another machine at "+m2.Mesh+" uses this node's key")
-	c.must("reset-identity")
+	c.must("machine", "reset-identity")
 	c.join(m1, l.joinToken(1, time.Hour))
 	if s, err := m1.client().Cluster(t.Context()); err != nil || len(s.Nodes) != 4 || len(s.Problems) != 0 {
 		t.Fatalf("%d nodes after the copy has joined as itself, problems %v, %v", len(s.Nodes), s.Problems, err)
 	}
-	c.must("remove", "copy")
+	c.must("machine", "remove", "copy")
 	<-c.Daemon().Ended
 
 	// A byte of m3's log flips while m3 is down and its job runs.
@@ -116,15 +116,15 @@ func TestDamageStory(t *testing.T) {
 
 	// m1 and m2 are lost for good.
 	l.waitVoters(3)
-	_, errs, code := m3.cvlab("recover")
+	_, errs, code := m3.cvlab("admin", "recover")
 	refusedWith(t, errs, code, "another cvlab")
 	m3.kill()
-	out, _, code := m3.cvlab("recover")
+	out, _, code := m3.cvlab("admin", "recover")
 	refusedWith(t, out, code, "refused", "cvlab up")
 	m1.kill()
 	m2.kill()
-	m3.expect(t, 0, say("recover"), "epoch 2", "may be lost", "is unreachable")
-	m3.expect(t, 0, say("recover --yes"), "recovered", "rejoin automatically")
+	m3.expect(t, 0, say("admin recover"), "epoch 2", "may be lost", "is offline")
+	m3.expect(t, 0, say("admin recover --yes"), "recovered", "rejoin automatically")
 	m3.restart()
 	if got := l.get(m3, id); got.Status != fsm.Completed {
 		t.Errorf("after the recovery the job is %s", got.Status)

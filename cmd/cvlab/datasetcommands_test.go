@@ -38,9 +38,9 @@ func TestDatasetCommands(t *testing.T) {
 	l.must(os.WriteFile(filepath.Join(dir, ".netrc"), []byte("machine example.org login a password b\n"), 0o600))
 	say := strings.Fields
 
-	m.expect(t, 0, say("data list"), "No datasets")
+	m.expect(t, 0, say("dataset list"), "No datasets")
 	m.expect(t, exitFailed, []string{"dataset", "add", "pets", dir + "x"}, "does not exist on this machine (m1)")
-	m.expect(t, exitFailed, []string{"dataset", "add", "pets", dir + "x", "--node", "m2"}, "m2", "check the path")
+	m.expect(t, exitFailed, []string{"dataset", "add", "pets", dir + "x", "--machine", "m2"}, "m2", "check the path")
 	m.expect(t, 0, []string{"dataset", "add", "pets", dir + "/"}, "version 1 of dataset pets: 1 file, 5 B in m1:"+dir, ".netrc is not copied")
 	m.expect(t, 0, say("dataset update pets"), "unchanged at version 1")
 	m.expect(t, 0, say("dataset share pets --project a,b"), "shared with project a,b")

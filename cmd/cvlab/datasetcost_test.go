@@ -46,7 +46,7 @@ func (l originalLab) run(script string, want fsm.Status) (d api.Detail, inodes i
 	l.t.Helper()
 	before := l.inodes()
 	out := l.sh(l.asMember + "cvlab run --no-code --device m1 --dataset big -- sh -ec '" + script + "'")
-	id, err := strconv.ParseUint(regexp.MustCompile(`experiment (\d+)`).FindStringSubmatch(out)[1], 10, 64)
+	id, err := strconv.ParseUint(regexp.MustCompile(`run (\d+)`).FindStringSubmatch(out)[1], 10, 64)
 	l.must(err)
 	l.eventually(costPatience, "the end of the run", func() bool { return l.get(l.machines[0], id).EndedAt != nil })
 	return l.waitStatus(l.machines[0], id, want), l.inodes() - before

@@ -50,7 +50,7 @@ func (l petsLab) sh(script string, want ...string) string {
 // first returns the ID of the first experiment that out reports as added.
 func (l petsLab) first(out string) uint64 {
 	l.t.Helper()
-	m := regexp.MustCompile(`experiments? (\d+)\S* added`).FindStringSubmatch(out)
+	m := regexp.MustCompile(`runs? (\d+)\S* added`).FindStringSubmatch(out)
 	if m == nil {
 		l.t.Fatalf("nothing was submitted:\n%s", out)
 	}
@@ -106,7 +106,7 @@ func (l petsLab) providesAtPaths() {
 	l.sh(`run -f --device m3 --dataset pets:cat=in/cats -- `+probe+` in/cats`, "found 3", access)
 	l.sh(`run -f --device m3 --dataset pets=/cvlab-test/pets -- `+probe+` /cvlab-test/pets`, "found 6", access)
 	l.sh(`run -f --device m2 -- `+probe+` `+absolute+`/dog`, "found 3", access)
-	l.sh(`run -f --nodes 2 --dataset pets -- sh -ec 'test -s data/pets/cat/1.png'`)
+	l.sh(`run -f --machines 2 --dataset pets -- sh -ec 'test -s data/pets/cat/1.png'`)
 	l.sh(`printf '#!/bin/sh\n#SBATCH -J x\nsh count.sh\n' >job.sh; run -f --device m3 --sbatch job.sh`, "m3 sees 6 images")
 	l.sh(`printf 'agent: any\ncvlab: {datasets: [pets]}\n' >kit.yaml; run -f --yes --device m2 kit.yaml; rm kit.yaml`, "data/pets/dog/3.png")
 	if l.noMounts {
@@ -185,15 +185,15 @@ func (l petsLab) keepsVersionOnRetry() {
 	first := l.machines[0]
 	second := l.machines[1]
 	third := l.machines[2]
-	first.must("drain", first.Name)
-	first.must("drain", third.Name)
+	first.must("machine", "drain", first.Name)
+	first.must("machine", "drain", third.Name)
 	id := l.first(l.sh(`run --dataset pets -- sh -ec 'echo state >last.pt; echo $CVLAB_NODE >>"$0/$CVLAB_EXPERIMENT"
 until [ -e "$0/go" ]; do sleep 0.1; done; . ./count.sh' ` + l.witness + ` count.sh`))
 	l.eventually(time.Minute, "the first attempt", func() bool { return len(l.witnessed(id)) == 1 })
 	first.must("dataset", "sync", "pets", third.Name)
 	l.sh(`echo 6 >data/pets/cat/6.png; cvlab dataset update pets; ! cvlab dataset rm pets --yes`)
-	first.must("resume", third.Name)
-	first.must("drain", second.Name, "--now", "--yes")
+	first.must("machine", "resume", third.Name)
+	first.must("machine", "drain", second.Name, "--now", "--yes")
 	l.eventually(time.Minute, "the second attempt", func() bool { return len(l.witnessed(id)) == 2 })
 	l.letGo()
 	l.sh("cvlab logs -f "+word(id), "m3 sees 8 images")

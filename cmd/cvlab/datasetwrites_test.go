@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/api"
 )
 
 // keepsWrites checks that no file that a run writes into a dataset is lost, whatever its name and
@@ -60,7 +61,7 @@ func (l viewLab) storesASweepsCacheOnce() {
 run --dataset shots --set "seed=[$(seq -s, %d)]" -- sh -ec 'cd data/shots; touch data.lock; cp "$0/labels" labels.cache' %[2]s {seed}`, size, l.witness, count)))
 	for id := first; id < first+count; id++ {
 		l.waitStatus(l.machines[0], id, fsm.Completed)
-		if warning := l.get(l.machines[0], id).Warning; warning != "" {
+		if warning := l.get(l.machines[0], id).Conditions.Find(api.ConditionWarning).Message; warning != "" {
 			l.t.Errorf("a lock and a cache cause the warning %q", warning)
 		}
 	}
@@ -99,10 +100,10 @@ echo latent >cached/1.npz; ln -s 1.npz cached/last; echo mask >/cvlab-test/train
 			l.t.Errorf("the kept link %s points to %q, want %q", link, got, want)
 		}
 	}
-	if warning := l.get(l.machines[0], id).Warning; strings.Contains(warning, "--local-data") {
+	if warning := l.get(l.machines[0], id).Conditions.Find(api.ConditionWarning).Message; strings.Contains(warning, "--local-data") {
 		l.t.Errorf("new directories are taken for deletions: %s", warning)
 	}
-	command := regexp.MustCompile(`cvlab get \S+ \S+ -o \S+/shots`).FindString(l.get(l.machines[0], id).Warning)
+	command := regexp.MustCompile(`cvlab get \S+ \S+ -o \S+/shots`).FindString(l.get(l.machines[0], id).Conditions.Find(api.ConditionWarning).Message)
 	l.sh("cp -a ~/shots ~/shots-"+machine+"; "+command+"-"+machine+"; cat ~/shots-"+machine+"/changed; readlink ~/shots-"+machine+"/latest", "changed\nmore\n/other/train\n")
 	l.sh(`cd ~/shots; test "$(cat changed swapped | xargs)" = "changed swapped" && test ! -e model && echo untouched`, "untouched")
 }
@@ -126,10 +127,10 @@ until [ -e "$0/go-$CVLAB_EXPERIMENT" ]; do sleep 0.1; done' ` + l.witness))
 	l.must(os.WriteFile(filepath.Join(l.witness, "go-"+word(id)), nil, 0o644))
 	l.waitStatus(l.machines[0], id, fsm.Completed)
 	state := filepath.Join("runs", word(id), "state-1", "datasets")
-	if warning := l.get(l.machines[0], id).Warning; !strings.Contains(warning, state) {
+	if warning := l.get(l.machines[0], id).Conditions.Find(api.ConditionWarning).Message; !strings.Contains(warning, state) {
 		l.t.Errorf("the warning is %q", warning)
 	}
-	layer := regexp.MustCompile(`runs/\S+`).FindString(l.get(l.machines[0], id).Warning)
+	layer := regexp.MustCompile(`runs/\S+`).FindString(l.get(l.machines[0], id).Conditions.Find(api.ConditionWarning).Message)
 	left := filepath.Join(l.machines[1].Dir, layer, "0", "upper", "1.png")
 	if text, err := os.ReadFile(left); string(text) != "mask\n" {
 		l.t.Errorf("the file has %q: %v", text, err)

@@ -228,7 +228,7 @@ func (l dataLab) sweep(v petsVersion) {
 	source := l.machines[0]
 	second := l.machines[1]
 	third := l.machines[2]
-	source.must("drain", third.Name)
+	source.must("machine", "drain", third.Name)
 	r := l.training("sweep")
 	r.Config += "seed: [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12]\n"
 	added, err := source.client().Add(l.t.Context(), r)
@@ -258,7 +258,7 @@ func (l dataLab) killSource(v petsVersion) {
 	source := l.machines[0]
 	second := l.machines[1]
 	third := l.machines[2]
-	source.must("resume", third.Name)
+	source.must("machine", "resume", third.Name)
 	r := l.training("sweep")
 	r.Device = third.Name + ":0"
 	id := l.submit(second, r)

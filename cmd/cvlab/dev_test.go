@@ -45,7 +45,7 @@ func TestDevOnce(t *testing.T) {
 	t.Parallel()
 	tmp := t.TempDir()
 	u := newPerson(t, "TMPDIR="+tmp)
-	out, errs, code := u.cvlab("dev", "--once", "--nodes", "1", "--gpus", "3")
+	out, errs, code := u.cvlab("dev", "--once", "--machines", "1", "--gpus", "3")
 	if code != 0 {
 		t.Fatalf("exit code %d\n%s%s", code, out, errs)
 	}
@@ -69,9 +69,9 @@ func TestDevInterrupted(t *testing.T) {
 		sig  syscall.Signal
 		code int
 	}{
-		{"ctrl-c", say("dev --nodes 1 --gpus 2"), syscall.SIGINT, 0},
-		{"once", say("dev --once --nodes 2 --gpus 1"), syscall.SIGINT, 130},
-		{"hang-up", say("dev --once --nodes 1 --gpus 1"), syscall.SIGHUP, 129},
+		{"ctrl-c", say("dev --machines 1 --gpus 2"), syscall.SIGINT, 0},
+		{"once", say("dev --once --machines 2 --gpus 1"), syscall.SIGINT, 130},
+		{"hang-up", say("dev --once --machines 1 --gpus 1"), syscall.SIGHUP, 129},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			tmp := t.TempDir()
@@ -132,7 +132,7 @@ func TestDevDemo(t *testing.T) {
 		})
 		return match
 	}
-	demo := start("dev", "--nodes", "1", "--gpus", "6")
+	demo := start("dev", "--machines", "1", "--gpus", "6")
 	data := printed(`CVLAB_DATA_DIR=(\S+)\s`)
 	printed(`([1-6]) running, [1-9]\d* pending`)
 	u.env = append(u.env, "CVLAB_DATA_DIR="+data)

@@ -115,8 +115,8 @@ func TestFullDisksAreToldByName(t *testing.T) {
 		return leader.disk(others[0]) == "full" && leader.disk(others[1]) == "full"
 	})
 	kept := l.submit(others[0], api.AddRequest{Command: []string{"true"}, Device: "cpu", Hold: true})
-	for _, command := range []string{"cluster", "devices"} {
-		if out := others[0].must(command); !strings.Contains(out, "disk full") {
+	for _, command := range []string{"cluster", "machine list"} {
+		if out := others[0].must(strings.Fields(command)...); !strings.Contains(out, "disk full") {
 			t.Errorf("cvlab %s does not show it:\n%s", command, out)
 		}
 	}

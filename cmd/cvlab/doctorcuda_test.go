@@ -47,7 +47,7 @@ func TestDoctorTestsCUDA(t *testing.T) {
 	s.waitLed()
 	ana.env = append(ana.env, "CVLAB_SERVER_URL=http://"+s.HTTP, "CVLAB_TOKEN="+l.tokenOf("ana"))
 	l.eventually(time.Minute, "the GPUs to be known", func() bool {
-		out, _, _ := ana.cvlab("node", "list", "--json")
+		out, _, _ := ana.cvlab("machine", "list", "--json")
 		return strings.Contains(out, "GPU-c"+zeros)
 	})
 	if _, err := os.Stat("/dev/nvidia-uvm"); err != nil {
@@ -59,9 +59,9 @@ func TestDoctorTestsCUDA(t *testing.T) {
 
 	const works, fails = "✓ CUDA            m1: works on GPU ", "✗ CUDA            m1: "
 	for setting, want := range map[string][]string{
-		"":                    {works + "1, 2 as nobody", "- CUDA            m1: not checked on GPU 0,", "✓ ports           in use by this machine's node, which runs as root"},
-		"STUB_CUDA_GPUS=abdc": {works + "1 as nobody", fails + "a job that is assigned GPU 2 (GPU-c" + zeros + ") sees the devices [d" + zeros + "]"},
-		"STUB_CUDA_ALL=1":     {fails + "a job that is assigned GPU 1 (GPU-b" + zeros + ") sees the devices [a" + zeros + ", b"},
+		"":                    {works + "1, 2 as nobody", "- CUDA            m1: not checked on GPU 0,", "✓ ports           in use by the cvlab service, which runs as root"},
+		"STUB_CUDA_GPUS=abdc": {works + "1 as nobody", fails + "a run that is assigned GPU 2 (GPU-c" + zeros + ") sees the GPUs [d" + zeros + "]"},
+		"STUB_CUDA_ALL=1":     {fails + "a run that is assigned GPU 1 (GPU-b" + zeros + ") sees the GPUs [a" + zeros + ", b"},
 		"STUB_CUDA_INIT=999":  {fails + "failed on GPU 1, 2 as nobody: exit code 1: cuInit: CUDA_ERROR_UNKNOWN (999)", "nvidia-modprobe"},
 	} {
 		l.must(os.WriteFile(variables, []byte("LD_LIBRARY_PATH="+driver+"\n"+setting+"\n"), 0o644))

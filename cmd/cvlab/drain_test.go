@@ -16,12 +16,12 @@ func TestDrainNowEmptiesAMachine(t *testing.T) {
 	id := l.submit(l.machines[0], api.AddRequest{Command: l.beatingJob(), Device: "cpu"})
 	l.beating(id, 30*time.Second)
 	host, others := l.host(id)
-	out, errs, code := others[0].cvlab("drain", host.Name)
+	out, errs, code := others[0].cvlab("machine", "drain", host.Name)
 	if code != 0 || !strings.Contains(out, "Still running: "+word(id)+" (use --now") {
 		t.Errorf("drain: exit code %d\n%s%s", code, out, errs)
 	}
 	l.beating(id, 10*time.Second)
-	out, errs, code = others[0].cvlab("drain", host.Name, "--now")
+	out, errs, code = others[0].cvlab("machine", "drain", host.Name, "--now")
 	if code != 0 || out != host.Name+" is drained and can be powered off\n" || !strings.Contains(errs, word(id)+" ") || !strings.Contains(errs, "has no checkpoint and would restart from the beginning") {
 		t.Fatalf("drain --now: exit code %d\n%s%s", code, out, errs)
 	}
@@ -38,10 +38,10 @@ func TestDrainNowEmptiesAMachine(t *testing.T) {
 		t.Errorf("attempts %+v", d.Attempts)
 	}
 	l.wantNoInterleaving(id)
-	if out := others[0].must("drain", host.Name, "--wait"); !strings.Contains(out, "is drained") {
+	if out := others[0].must("machine", "drain", host.Name, "--wait"); !strings.Contains(out, "is drained") {
 		t.Errorf("drain --wait of an empty machine: %s", out)
 	}
-	if _, errs, code := others[0].cvlab("kill-orphan", host.Name, "1-42"); code == 0 || !strings.Contains(errs, "has no orphaned attempt 1-42") {
+	if _, errs, code := others[0].cvlab("machine", "kill-orphan", host.Name, "1-42"); code == 0 || !strings.Contains(errs, "has no orphaned attempt 1-42") {
 		t.Errorf("kill-orphan of nothing: exit code %d, %s", code, errs)
 	}
 }

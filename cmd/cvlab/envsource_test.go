@@ -12,7 +12,7 @@ func TestASubmissionNamesTheMachineOfItsEnvironment(t *testing.T) {
 	t.Parallel()
 	l := environmentLab{privateDisks: newPrivateDisksWith(t, diskOptions{ordinary: true, args: []string{"--cpu-slots", "2"}})}
 	first, second := l.machines[0], l.machines[1]
-	l.mustOn(first, `mkdir -p env/bin env/conda-meta; printf '#!/bin/sh\necho "trained $1 on $CVLAB_NODE"\n' > env/bin/trainer; chmod +x env/bin/trainer; cvlab drain m1`)
+	l.mustOn(first, `mkdir -p env/bin env/conda-meta; printf '#!/bin/sh\necho "trained $1 on $CVLAB_NODE"\n' > env/bin/trainer; chmod +x env/bin/trainer; cvlab machine drain m1`)
 	l.mustOn(second, `mkdir -p project/logs; cd project; touch train.py logs/old; echo logs > .gitignore`)
 	sh := func(script string, want ...string) string {
 		t.Helper()
@@ -21,11 +21,11 @@ func TestASubmissionNamesTheMachineOfItsEnvironment(t *testing.T) {
 		return out
 	}
 	sh(`run --dry-run -- trainer`, "cannot start", "has trainer in its PATH")
-	waiting := word(l.idIn(sh(`run --environment ~/env -- trainer`, "cannot start", "--environment m1:"+l.local+"/env")))
-	sh(`! run --environment m1:~/other -- trainer`, "m1 has no venv or conda environment ~/other")
-	sh(`cvlab logs -f `+word(l.idIn(sh(`cvlab rerun --device m3 --environment m1:~/env `+waiting, "environment m1:"))), "on m3")
+	waiting := word(l.idIn(sh(`run --python ~/env -- trainer`, "cannot start", "--python m1:"+l.local+"/env")))
+	sh(`! run --python m1:~/other -- trainer`, "m1 has no venv or conda environment ~/other")
+	sh(`cvlab logs -f `+word(l.idIn(sh(`cvlab rerun --device m3 --python m1:~/env `+waiting, "environment m1:"))), "on m3")
 
-	sh(`cvlab project set vision --environment m1:~/env`, "no experiments yet")
+	sh(`cvlab project set vision --python m1:~/env`, "no runs yet")
 	sh(`run -f --project vision --device m2 -- trainer train.py`, "ignored by git", "trained train.py on m2")
 	if out := sh(`VIRTUAL_ENV=/laptop run --project vision -- trainer train.py`, "0 B new, 1 note as before", "env (unchanged)"); strings.Count(out, "\n") != 2 {
 		t.Errorf("a repeated submission printed:\n%s", out)
@@ -41,5 +41,5 @@ func TestASubmissionNamesTheMachineOfItsEnvironment(t *testing.T) {
 
 	first.kill()
 	sh(`run -f --project vision -- trainer again`, "m1 does not respond, so the snapshot of m1:~/env", "trained again")
-	sh(`! run --environment m1:~/other -- trainer`, "no machine that is online holds")
+	sh(`! run --python m1:~/other -- trainer`, "no machine that is online holds")
 }

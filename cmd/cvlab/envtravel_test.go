@@ -99,7 +99,7 @@ func (l environmentLab) expect(what, out string, want ...string) {
 
 func (l environmentLab) idIn(out string) uint64 {
 	l.t.Helper()
-	m := regexp.MustCompile(`experiment (\d+) added`).FindStringSubmatch(out)
+	m := regexp.MustCompile(`run (\d+) added`).FindStringSubmatch(out)
 	if m == nil {
 		l.t.Fatalf("nothing was submitted:\n%s", out)
 	}
@@ -219,7 +219,7 @@ func TestSnapshotsNeverStopASubmission(t *testing.T) {
 	}
 	l := newEnvironmentLab(t, diskOptions{ordinary: true, argsOf: map[string][]string{"m3": {"--sim-file", platform}}}, createVenv, inVenv)
 	const train = " --gpus 0 -- python train.py"
-	for _, flag := range []string{"--no-snapshot", `--environment "$env"`} {
+	for _, flag := range []string{"--no-snapshot", `--python "$env"`} {
 		if out := l.sh("cvlab run -f "+flag+train, "result m1"); strings.Contains(out, "/venv (") {
 			t.Errorf("%s took a snapshot:\n%s", flag, out)
 		}

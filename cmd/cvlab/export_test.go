@@ -84,7 +84,7 @@ func TestExportAndImport(t *testing.T) {
 	wantExported(t, nas, "3", map[string]string{"log.txt": "hidden"})
 	m.expect(t, 0, export, "(0 B downloaded)")
 	m.expect(t, 0, []string{"project", "import", nas}, "2 already imported", "import with --project")
-	m.expect(t, 0, []string{"project", "import", exportedFile(t, nas, "1", "."), "--project", "back"}, "imported as experiment 5")
+	m.expect(t, 0, []string{"project", "import", exportedFile(t, nas, "1", "."), "--project", "back"}, "imported as run 5")
 	m.expect(t, 0, say("files 5"), "model.pt")
 
 	// REST serves the same directories in one archive.
@@ -107,7 +107,7 @@ func TestExportAndImport(t *testing.T) {
 	other := newLab(t, 1, "--cpu-slots", "2")
 	o := other.machines[0]
 	o.expect(t, 0, []string{"project", "import", nas}, "3 imported", "run.json: line 3")
-	id := regexp.MustCompile(`/2-\S+ already imported as experiment (\d+)`).FindStringSubmatch(o.must("project", "import", nas))[1]
+	id := regexp.MustCompile(`/2-\S+ already imported as run (\d+)`).FindStringSubmatch(o.must("project", "import", nas))[1]
 	o.expect(t, 0, say("logs %s", id), "attempt 1 with lr 0.75", "attempt 2 with lr 0.75")
 	o.expect(t, 0, say("metrics %s", id), "val_acc", "0.75")
 	o.expect(t, 0, say("files %s", id), ".attempts/1/model.pt")

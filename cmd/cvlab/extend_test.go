@@ -54,16 +54,16 @@ func TestExtendASearchAndUseItsBestCheckpoint(t *testing.T) {
 	says(output(1, "search", "3", "--extend", "1"), "not part of a search")
 	says(output(1, "search", "1", "--extend", "3"), "only 4 combinations", "--extend 2")
 	for range 2 {
-		says(m.must("search", "2", "--extend", "1", "--key", "once"), "experiment 4 added to search 1")
+		says(m.must("search", "2", "--extend", "1", "--key", "once"), "run 4 added to search 1")
 	}
 	m.must("release", "1-2")
 	m.cvlab("wait", "--sweep", "1") // fails if one of these trials has width 4
-	says(m.must("search", "4", "--extend", "1"), "experiment 5 added")
+	says(m.must("search", "4", "--extend", "1"), "run 5 added")
 	output(1, "wait", "--sweep", "1")
 	m.must("wait", "3")
 	says(m.must("search", "5"), "1: 3 completed, 1 failed", "4 trials")
 	says(m.must("queue", "--sweep", "1", "--json"), `"id": 5`)
-	says(m.must("sweep", "1"), "4 experiments")
+	says(m.must("sweep", "1"), "4 runs")
 	says(output(1, "search", "1", "--extend", "1"), "every combination")
 
 	says(output(1, "get", "1.2:best"), "has no training 2")
@@ -71,7 +71,7 @@ func TestExtendASearchAndUseItsBestCheckpoint(t *testing.T) {
 	says(output(0, "run", "--file", "m=sweep:1:best", "--follow", "--", "cat", "m"),
 		"code/outputs/09-15-03/epoch=1.ckpt", "best run of sweep 1, with val_acc 0.83", "reached 0.84, but failed", "width 3 epoch 2")
 	says(m.must("show", "6"), "saved at epoch 2")
-	m.must("projects", "default", "--metric", "val_acc", "--goal", "min")
+	m.must("project", "set", "default", "--metric", "val_acc", "--goal", "min")
 	says(output(0, "rerun", "6"), "09-15-03/epoch=1.ckpt")
 	says(output(0, "run", "--file", "m=5/outputs/*/epoch=3.ckpt", "--follow", "--", "cat", "m"), "the only match", "epoch 4")
 	says(output(0, "rerun", "6", "--file", "m=5/epoch=0.ckpt"), "the only match")

@@ -72,7 +72,7 @@ func TestARunWaitsForAFullDisk(t *testing.T) {
 	l := newMeteredLab(t)
 	l.m2.SetFreeSpace(0)
 	l.awaitOutput("storage", `m2 accepts no runs: .* Other files take`)
-	l.awaitOutput("devices", "disk full") // the leader has heard of it
+	l.awaitOutput("machine list", "disk full") // the leader has heard of it
 	l.must(say("run --gpus 0 --device m2 -- true")...)
 	l.awaitOutput("why 1", "disk is almost full")
 	l.m2.SetFreeSpace(1 << 30)
@@ -88,7 +88,7 @@ func TestASuddenDeathLosesWhatWasListed(t *testing.T) {
 	l.awaitOutput("storage", `(?s)Would be lost with m2: files of 1 run.*No other machine has room`)
 	l.m2.AwaitPass(passes.ArchiveRepair) // it sends all that m1 accepts
 	l.m2.Stop()
-	l.wantOutput("node remove m2 --it-is-off", "Lost with the machine: files of 1 run", "experiment 1 lost")
+	l.wantOutput("machine remove m2 --it-is-off", "Lost with the machine: files of 1 run", "run 1 lost")
 	l.wantOutput("show lost", "1 file of attempt 1 is lost")
 	l.wantOutput("logs lost", "saved")
 }

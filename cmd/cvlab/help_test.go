@@ -22,7 +22,7 @@ func TestHelpPrintsTheManual(t *testing.T) {
 		{"", 0, "  troubleshooting"},
 		{"", 0, "Submit and follow runs:"},
 		{"network", 0, "8001/tcp"},
-		{"network#firewall", 0, "ufw allow"},
+		{"cluster#firewall", 0, "ufw allow"},
 		{"cluster#nothing", exitUsage, "has no heading #nothing"},
 		{"run", 0, "--gpus"},
 		{"cluster raise", 0, "  cvlab cluster raise"},
@@ -34,11 +34,11 @@ func TestHelpPrintsTheManual(t *testing.T) {
 			t.Errorf("cvlab help %s: exit code %d, want %d and %q in\n%s", at.args, code, at.code, at.want, text)
 		}
 	}
-	if _, text := ask("network#joining"); strings.Contains(text, "ufw") {
+	if _, text := ask("cluster#upgrade"); strings.Contains(text, "ufw") {
 		t.Errorf("one part of a page has others, too:\n%s", text)
 	}
 	t.Setenv("LC_ALL", "ko_KR.UTF-8")
-	if _, text := ask("network"); !strings.Contains(text, "방화벽") {
+	if _, text := ask("cluster#network"); !strings.Contains(text, "방화벽") {
 		t.Errorf("on a Korean terminal:\n%s", text)
 	}
 }

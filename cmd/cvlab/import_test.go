@@ -44,13 +44,13 @@ func TestImportGoesOnAfterAKill(t *testing.T) {
 	}
 	<-m.Daemon().Ended
 	m.restart()
-	m.expect(t, 0, say("import %s", logs), " 0 skipped")
+	m.expect(t, 0, say("project import %s", logs), " 0 skipped")
 
 	seen := map[string]bool{}
-	for line := range strings.Lines(m.must("import", logs)) {
+	for line := range strings.Lines(m.must("project", "import", logs)) {
 		var name string
 		var id int
-		if n, _ := fmt.Sscanf(line, "cats/%s already imported as experiment %d", &name, &id); n != 2 {
+		if n, _ := fmt.Sscanf(line, "cats/%s already imported as run %d", &name, &id); n != 2 {
 			continue
 		}
 		i := 0

@@ -32,7 +32,7 @@ while [ ! -e %[1]s/go ]; do sleep 0.1; done
 %[2]s run --no-code --device cpu --name late-$NODE_RANK -- true
 env
 `, l.witness, testProgram.path)
-	out, errs, code := ana.cvlab("run", "--no-code", "--nodes", "3", "--gpus", "1", "--name", "parent", "--", "sh", "-c", script)
+	out, errs, code := ana.cvlab("run", "--no-code", "--machines", "3", "--gpus", "1", "--name", "parent", "--", "sh", "-c", script)
 	if code != 0 {
 		t.Fatalf("run: exit code %d, %s%s", code, out, errs)
 	}

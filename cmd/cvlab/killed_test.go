@@ -72,7 +72,7 @@ func TestMachineDiesBetweenCheckpoints(t *testing.T) {
 		ask := l.machines[(round+1)%3]
 		for _, m := range l.machines {
 			if m != victim {
-				ask.must("drain", m.Name)
+				ask.must("machine", "drain", m.Name)
 			}
 		}
 		var ids []uint64
@@ -94,7 +94,7 @@ func TestMachineDiesBetweenCheckpoints(t *testing.T) {
 		victim.powerOff()
 		for _, m := range l.machines {
 			if m != victim {
-				l.eventually(30*time.Second, m.Name+" to take work", func() bool { _, _, code := ask.cvlab("resume", m.Name); return code == 0 })
+				l.eventually(30*time.Second, m.Name+" to take work", func() bool { _, _, code := ask.cvlab("machine", "resume", m.Name); return code == 0 })
 			}
 		}
 		for _, id := range ids {

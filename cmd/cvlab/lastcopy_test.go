@@ -24,7 +24,7 @@ func TestLastCopyOutlivesItsOriginal(t *testing.T) {
 done
 cvlab dataset sync intact m2; cvlab dataset sync deleted m2; cvlab dataset sync edited m3`)
 	refused("rm -r deleted; cvlab dataset sync intact m2", "the cache of m2 is full")
-	refused("echo other >edited/label; cvlab dataset rm edited --node m3 --yes", "last copy")
+	refused("echo other >edited/label; cvlab dataset rm edited --machine m3 --yes", "last copy")
 	for name, node := range map[string]string{"deleted": "m2", "edited": "m3"} {
 		out := l.mustOn(source, "timeout 90 cvlab run -f --no-code --gpus 0 --device "+node+" --dataset "+name+"=in -- cat in/label")
 		if !strings.Contains(out, "label of "+name) {

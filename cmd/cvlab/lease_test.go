@@ -135,8 +135,9 @@ func TestKilledWorkersExperimentGoesOnElsewhere(t *testing.T) {
 	l.beating(id, 20*time.Second)
 	l.letGo()
 	d := l.waitStatus(others[0], id, fsm.Completed)
-	if o := d.Outage; o == nil || o.OfflineAt == nil || o.RestartedAt == nil || o.RestartedAt.Sub(*o.OfflineAt) < 6*time.Second {
-		t.Errorf("the outage is %+v, want the last contact at least a lease before the restart", o)
+	outage := d.Conditions.Find(api.ConditionOutage)
+	if lost, next := d.Attempts[0], d.Attempts[len(d.Attempts)-1]; outage.Type == "" || next.StartedAt.Sub(*lost.EndedAt) < 6*time.Second {
+		t.Errorf("the outage is %+v, want the last contact at least a lease before the restart", outage)
 	}
 	if len(d.Attempts) != 2 || d.Attempts[0].Class != fsm.ClassNodeLost || !strings.Contains(d.Attempts[0].Sentence, "went offline (no response for") {
 		t.Errorf("attempts %+v", d.Attempts)
@@ -162,9 +163,9 @@ func TestQuorumLostRestartsNothing(t *testing.T) {
 			l.frozen(id, 30*time.Second)
 			l.eventually(10*time.Second, "its node to say that it is frozen", func() bool {
 				d := l.get(host, id)
-				return d.FrozenSince != nil && d.Attempts[0].FrozenSince != nil && strings.Contains(d.Reason, "no cluster contact for 8s")
+				return d.FrozenSince != nil && d.Attempts[0].FrozenSince != nil && strings.Contains(d.Reason, "after 8s without cluster contact")
 			})
-			if out, errs, code := host.cvlab("show", word(id)); code != exitUnreachable || !strings.Contains(out, "Frozen for ") || !strings.Contains(out, "resumes when the node reconnects") {
+			if out, errs, code := host.cvlab("show", word(id)); code != exitUnreachable || !strings.Contains(out, "has been frozen for ") || !strings.Contains(out, "resumes when the machine reconnects") {
 				t.Errorf("without a leader show ends with exit code %d and says:\n%s%s", code, errs, out)
 			}
 		} else {

@@ -37,7 +37,7 @@ func TestLeave(t *testing.T) {
 	goes, stays := l.machines[0], l.machines[1]
 	first := l.submit(stays, api.AddRequest{Command: l.job("600", 0), Device: goes.Name})
 	l.eventually(30*time.Second, "it to run", func() bool { return len(l.witnessed(first)) == 1 })
-	if _, errs, code := goes.cvlab("leave", "--server", "http://"+stays.HTTP); code != exitUsage {
+	if _, errs, code := goes.cvlab("machine", "leave", "--server", "http://"+stays.HTTP); code != exitUsage {
 		t.Errorf("told to make another machine leave: exit code %d, %q", code, errs)
 	}
 	type outcome struct {
@@ -48,7 +48,7 @@ func TestLeave(t *testing.T) {
 	var leaving sync.WaitGroup
 	defer leaving.Wait()
 	leaving.Go(func() {
-		out, errs, code := goes.cvlab("leave")
+		out, errs, code := goes.cvlab("machine", "leave")
 		left <- outcome{out, errs, code}
 	})
 	l.eventually(30*time.Second, "it to be drained", func() bool {
@@ -81,7 +81,7 @@ func TestLeave(t *testing.T) {
 		t.Errorf("what is left: %+v", s)
 	}
 	l.waitStatus(stays, l.submit(stays, api.AddRequest{Command: []string{"true"}, Device: "cpu"}), fsm.Completed)
-	if _, errs, code := stays.cvlab("leave"); code != exitFailed || !strings.Contains(errs, "only machine") {
+	if _, errs, code := stays.cvlab("machine", "leave"); code != exitFailed || !strings.Contains(errs, "only machine") {
 		t.Errorf("the last machine: exit code %d, %q", code, errs)
 	}
 	kept, err := filepath.Glob(filepath.Join(goes.Dir, "left-*", "runs", "1"))
@@ -109,10 +109,10 @@ func TestARemovedNodeEndsWhatItRuns(t *testing.T) {
 	gone, through := others[0], others[1]
 	id := l.submit(through, api.AddRequest{Command: l.job("600", 0), Device: gone.Name})
 	l.eventually(30*time.Second, "it to run", func() bool { return len(l.witnessed(id)) == 1 })
-	if _, errs, code := through.cvlab("remove", gone.Name); code != exitFailed || !strings.Contains(errs, "may still be running") {
+	if _, errs, code := through.cvlab("machine", "remove", gone.Name); code != exitFailed || !strings.Contains(errs, "may still have") {
 		t.Errorf("removed while it runs something: exit code %d, %q", code, errs)
 	}
-	through.must("remove", gone.Name, "--it-is-off")
+	through.must("machine", "remove", gone.Name, "--it-is-off")
 	if code := gone.exited(); code != exitRemoved {
 		t.Errorf("its node ended with %d, want %d", code, exitRemoved)
 	}

@@ -35,17 +35,17 @@ func TestRestoredFactsFreezeWhatTheyForgot(t *testing.T) {
 	if err := syscall.Kill(pid, 0); err != nil {
 		t.Errorf("the forgotten process is gone: %v", err)
 	}
-	want := fmt.Sprintf("Frozen orphan attempt %s of experiment %d on m1: attempt %s does not predate epoch", token, id, token)
-	l.eventually(20*time.Second, "the stray to be shown", func() bool { return strings.Contains(m.must("devices"), want) })
+	want := fmt.Sprintf("Frozen orphan attempt %s of run %d on m1: attempt %s does not predate epoch", token, id, token)
+	l.eventually(20*time.Second, "the stray to be shown", func() bool { return strings.Contains(m.must("machine", "list"), want) })
 	m.kill()
 	m.restart() // and still after the next start
-	l.eventually(30*time.Second, "the stray to be shown again", func() bool { return strings.Contains(m.must("devices"), want) })
+	l.eventually(30*time.Second, "the stray to be shown again", func() bool { return strings.Contains(m.must("machine", "list"), want) })
 	if now := l.last(id).at; l.frozen(id, 10*time.Second).at != now {
 		t.Error("it executed after a restart")
 	}
-	if out := m.must("kill-stray", "m1", token); !strings.Contains(out, "Killed orphan") {
+	if out := m.must("machine", "kill-orphan", "m1", token); !strings.Contains(out, "Killed orphan") {
 		t.Errorf("kill-stray: %s", out)
 	}
 	l.eventually(20*time.Second, "the process to be gone", func() bool { return syscall.Kill(pid, 0) != nil })
-	l.eventually(20*time.Second, "the stray to be shown no more", func() bool { return !strings.Contains(m.must("devices"), "orphan") })
+	l.eventually(20*time.Second, "the stray to be shown no more", func() bool { return !strings.Contains(m.must("machine", "list"), "orphan") })
 }

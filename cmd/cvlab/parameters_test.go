@@ -76,7 +76,7 @@ func storyParameters(t *testing.T, l *lab, m *machine) {
 	nas := t.TempDir()
 	m.must("project", "export", "received", "-o", nas)
 	m.must("delete", first, "--yes")
-	back := regexp.MustCompile(`imported as experiment (\d+)`).FindStringSubmatch(m.must("project", "import", exportedFile(t, nas, first, "."), "--project", "back"))
+	back := regexp.MustCompile(`imported as run (\d+)`).FindStringSubmatch(m.must("project", "import", exportedFile(t, nas, first, "."), "--project", "back"))
 	if got := receivedText(t, m, back[1]); !strings.HasPrefix(got, "lr=0.01 batch_size=8") {
 		t.Errorf("after an export and an import, it has received %s", got)
 	}

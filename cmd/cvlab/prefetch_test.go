@@ -31,10 +31,11 @@ func TestAWaitingRunShowsItsCopy(t *testing.T) {
 	if x := d.Transfer; d.Status != fsm.Pending || len(x.Nodes) != 1 || x.Nodes[0] != "m2" || x.Total != l.large || x.Left == nil || !strings.HasSuffix(x.What, "/pets") {
 		t.Fatalf("the run is %s with the transfer %+v", d.Status, x)
 	}
-	for _, command := range [][]string{{"queue"}, {"why", "1"}} {
-		if out := other.must(command...); !strings.Contains(out, "/pets to m2 (") || !strings.Contains(out, "% of ") {
-			t.Errorf("%s does not show the copy:\n%s", command, out)
-		}
+	if out := other.must("queue"); !strings.Contains(out, "/pets to m2") {
+		t.Errorf("queue does not show the copy:\n%s", out)
+	}
+	if out := other.must("why", "1"); !strings.Contains(out, "/pets to m2 (") || !strings.Contains(out, "% of ") {
+		t.Errorf("why does not show its progress:\n%s", out)
 	}
 	if x, err := other.client().Why(t.Context(), 1); err != nil || x.Transfer == nil || x.Estimate == nil {
 		t.Errorf("why returns %+v, %v; want a transfer and a start time", x, err)

@@ -181,16 +181,16 @@ func TestAScriptResumesWithoutASharedDisk(t *testing.T) {
 	first := l.machines[0]
 	second := l.machines[1]
 	third := l.machines[2]
-	first.must("drain", second.Name)
-	first.must("drain", third.Name)
+	first.must("machine", "drain", second.Name)
+	first.must("machine", "drain", third.Name)
 	id := l.submit(first, api.AddRequest{Device: "cpu", Command: []string{"sh", "-c", `
 		[ -e out/last ] || { mkdir out; echo "weights of $CVLAB_NODE" >out/best; realpath out/best >out/last; }
 		echo "$CVLAB_NODE" >>"$0/$CVLAB_EXPERIMENT"
 		until [ -e "$0/go" ]; do sleep 0.1; done
 		cat "$(cat out/last)"; [ "$(realpath out/best)" = "$(cat out/last)" ]`, l.witness}})
 	l.eventually(time.Minute, "the first attempt", func() bool { return len(l.witnessed(id)) == 1 })
-	first.must("resume", second.Name)
-	first.must("drain", first.Name, "--now", "--yes")
+	first.must("machine", "resume", second.Name)
+	first.must("machine", "drain", first.Name, "--now", "--yes")
 	l.eventually(time.Minute, "the second attempt", func() bool { return len(l.witnessed(id)) == 2 })
 	l.wipe(first)
 	l.letGo()

@@ -37,19 +37,20 @@ func TestAMemberOrganizesHerRuns(t *testing.T) {
 	want("vision", "project use ..", exitUsage, "..")
 	want("vision", "project use paper", 0, "go to project paper")
 	want("link/sub", "project use", 0, "paper")
-	want("vision/sub", "run --device cpu -- env lr=0.1", 0, "Using project paper (set for "+root+") experiment 1 added to the queue: paper-1")
-	want("vision", "run --device cpu --project other -- true", 0, "other-2")
-	want("vision", "run --device cpu "+config, 0, "default-3")
-	want("", "run --device cpu -- echo points<7> lr=0.2", 0, "default-4")
+	want("vision/sub", "run --device cpu -- env lr=0.1", 0, "Using project paper (set for "+root+") run 1 added to the queue: env lr=0.1, in project paper")
+	want("vision", "run --device cpu --project other -- true", 0, "in project other")
+	want("vision", "run --device cpu "+config, 0, "run 3 added")
+	want("", "show 3", 0, "project default")
+	want("", "run --device cpu -- echo points<7> lr=0.2", 0, "queue: echo points<7> lr=0.2")
 	for id := range uint64(4) {
 		l.waitStatus(m, id+1, fsm.Completed)
 	}
 	if entries, _ := os.ReadDir(root); len(entries) != 1 {
 		t.Errorf("the directory has %v", entries)
 	}
-	want("vision", "queue --all", 0, "other-2")
-	want("vision", "project set --read points<{score}>", 0, "paper: 1 experiments")
-	want("vision", "project show", 0, "paper: 1 experiments")
+	want("vision", "queue --all", 0, "2 true")
+	want("vision", "project set --read points<{score}>", 0, "paper: 1 run")
+	want("vision", "project show", 0, "paper: 1 run")
 
 	for _, line := range []string{"queue --all", "show 4", "project show default"} {
 		if out := ana.onTerminal(strings.Fields(line)...); !strings.Contains(out, "echo points<7> lr=0.2") || strings.Contains(out, "default-4") {
@@ -59,7 +60,7 @@ func TestAMemberOrganizesHerRuns(t *testing.T) {
 	want("", "rename default-4 baseline", 0, "Renamed run 4 to baseline")
 	want("", "move baseline --project paper", 0, "moved to project paper: 4")
 	want("", "move --project other project=paper", 0, "moved to project paper: 2")
-	want("vision", "project show", 0, "paper: 3 experiments")
+	want("vision", "project show", 0, "paper: 3 runs")
 	l.eventually(10*time.Second, "the moved run is read with its new project's rule", func() bool {
 		_, isRead := l.get(m, 4).Metrics["score"]
 		return isRead

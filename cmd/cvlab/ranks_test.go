@@ -46,13 +46,13 @@ func TestRanksTrainOneModel(t *testing.T) {
 	}
 
 	t.Run("torchrun on two machines with two GPUs each", func(t *testing.T) {
-		out := run(t, append(append([]string{"--nodes", "2", "--gpus", "2", "--follow", "--"}, torchrun...), script)...)
+		out := run(t, append(append([]string{"--machines", "2", "--gpus", "2", "--follow", "--"}, torchrun...), script)...)
 		if !strings.Contains(out, "world size 4, 1 model") {
 			t.Errorf("it says:\n%s", out)
 		}
 	})
 	t.Run("a script on two machines with one GPU each", func(t *testing.T) {
-		out := run(t, "--nodes", "2", "--gpus", "1", "--follow", "--", "/usr/bin/python3", script)
+		out := run(t, "--machines", "2", "--gpus", "1", "--follow", "--", "/usr/bin/python3", script)
 		if !strings.Contains(out, "world size 2, 1 model") {
 			t.Errorf("it says:\n%s", out)
 		}
@@ -76,13 +76,13 @@ func TestRanksTrainOneModel(t *testing.T) {
 		}
 	})
 	t.Run("doctor finds the firewall that would keep them apart", func(t *testing.T) {
-		if out, err := first.try("doctor"); strings.Contains(out, "--nodes") {
+		if out, err := first.try("doctor"); strings.Contains(out, "--machines") {
 			t.Errorf("all is open, and it says (%v):\n%s", err, out)
 		}
 		second.closeFirewall("tcp dport 8000-8002", "udp dport 8002")
 		defer second.openFirewall()
 		out, err := first.try("doctor")
-		if err == nil || !strings.Contains(out, "cannot reach m2 at 20000-60999/tcp: multi-node experiments (--nodes) cannot span both machines") || !strings.Contains(out, strings.TrimSuffix(first.Host.Addr(), "1")+"0/24") {
+		if err == nil || !strings.Contains(out, "cannot reach m2 at 20000-60999/tcp: multi-machine runs cannot span both machines") || !strings.Contains(out, strings.TrimSuffix(first.Host.Addr(), "1")+"0/24") {
 			t.Errorf("%v:\n%s", err, out)
 		}
 	})

@@ -17,17 +17,17 @@ func TestReadersAndUsageOfAProject(t *testing.T) {
 		args, want string
 		code       int
 	}{
-		{"readers thesis", "thesis all users", 0},
-		{"readers thesis --add ana", "thesis ana - (private 1)", 0},
-		{"projects thesis", "readers ana", 0},
-		{"readers thesis --remove ana", "thesis (private)", 0},
-		{"readers later --private", "(private 2)", 0},
-		{"readers thesis --public", "thesis all users", 0},
-		{"readers", "PUBLIC ALIAS later", 0},
-		{"readers thesis --public --add ana", "--public cannot be combined", exitUsage},
-		{"readers --private", "Missing project name", exitUsage},
-		{"usage --since 2d", "AVG WAIT DISK", 0},
-		{"usage --since 2d --csv", ",idle_gpu_seconds,disk_bytes ", 0},
+		{"project readers thesis", "thesis all users", 0},
+		{"project readers thesis --add ana", "thesis ana - (private 1)", 0},
+		{"project show thesis", "readers ana", 0},
+		{"project readers thesis --remove ana", "thesis (private)", 0},
+		{"project readers later --private", "(private 2)", 0},
+		{"project readers thesis --public", "thesis all users", 0},
+		{"project readers", "PUBLIC ALIAS later", 0},
+		{"project readers thesis --public --add ana", "--public cannot be combined", exitUsage},
+		{"project readers --private", "Missing project name", exitUsage},
+		{"gpu usage --since 2d", "AVG WAIT DISK", 0},
+		{"gpu usage --since 2d --csv", ",idle_gpu_seconds,disk_bytes ", 0},
 	} {
 		stdout, stderr, code := m.cvlab(strings.Fields(c.args)...)
 		if got := strings.Join(strings.Fields(stdout+stderr), " "); code != c.code || !strings.Contains(got, c.want) {

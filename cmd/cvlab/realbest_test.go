@@ -45,7 +45,7 @@ func TestLibrariesAgreeOnTheBest(t *testing.T) {
 	near := func(got api.Number, want float64) bool { return math.Abs(float64(got)-want) <= 1e-6*max(1, want) }
 	for _, script := range []string{"with_lightning.py", "with_trainer.py"} {
 		t.Run(script, func(t *testing.T) {
-			id := m.added(t, "--gpus", "0", "--project", script, "--code", "testdata/best", "--environment", environment,
+			id := m.added(t, "--gpus", "0", "--project", script, "--code", "testdata/best", "--python", environment,
 				"--env", "OMP_NUM_THREADS=1", "--set", "lr=[0.001, 0.012, 0.1]", "--", "python", script, "{lr}")
 			sweep, err := strconv.ParseUint(id, 10, 64)
 			l.must(err)

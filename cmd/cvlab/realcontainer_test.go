@@ -187,7 +187,7 @@ echo "$PYTHONPATH $LD_LIBRARY_PATH $XDG_DATA_HOME"; echo "$MODE" | tr a-z A-Z; e
 			t.Errorf("no %q in the output:\n%s", want, out)
 		}
 	}
-	if out := c.must("ckpt", "ls", word(id)); !strings.Contains(out, "last.ckpt") {
+	if out := c.must("files", word(id)); !strings.Contains(out, "last.ckpt") {
 		t.Errorf("checkpoints: %s", out)
 	}
 

@@ -52,15 +52,15 @@ func TestRealLaunchers(t *testing.T) {
 	m := l.machines[0]
 	run := func(t *testing.T, args string) string {
 		t.Helper()
-		out, errs, code := m.cvlabWithin(10*time.Minute, append([]string{"run", "--follow", "--code", dir, "--environment", frameworks}, strings.Fields(args)...)...)
+		out, errs, code := m.cvlabWithin(10*time.Minute, append([]string{"run", "--follow", "--code", dir, "--python", frameworks}, strings.Fields(args)...)...)
 		if code != 0 {
 			t.Fatalf("exit code %d\n%s%s", code, out, errs)
 		}
 		return out + errs
 	}
 	for _, c := range []struct{ name, args, want string }{
-		{"accelerate on two machines", "--nodes 2 --gpus 1 -- accelerate launch ranks.py", "ranks 2 of 2"},
-		{"accelerate in a script with a config", "--nodes 2 --gpus 2 -- bash job.sh", "ranks 4 of 4 on 0,1"},
+		{"accelerate on two machines", "--machines 2 --gpus 1 -- accelerate launch ranks.py", "ranks 2 of 2"},
+		{"accelerate in a script with a config", "--machines 2 --gpus 2 -- bash job.sh", "ranks 4 of 4 on 0,1"},
 		{"accelerate on the second GPU", "--device m1:1 -- bash job.sh", "ranks 1 of 1 on 1"},
 		{"submitit on the second GPU", "--device m1:1 -- python tasks.py", "task on 1"},
 	} {
@@ -71,7 +71,7 @@ func TestRealLaunchers(t *testing.T) {
 		})
 	}
 	t.Run("Hydra's values", func(t *testing.T) {
-		first := m.added(t, "--code", dir, "--environment", frameworks, "--", "python", "app.py", "+trainer.max_epochs=7")
+		first := m.added(t, "--code", dir, "--python", frameworks, "--", "python", "app.py", "+trainer.max_epochs=7")
 		l.ended(m, first, fsm.Completed)
 		m.must("rerun", first, "--name", "hydra", "--set", "model.lr=1e-3", "--set", "trainer.max_epochs=9")
 		if out := m.must("logs", "-f", "hydra"); !strings.Contains(out, "{'lr': 0.001}, 'layers': [], 'trainer': {'max_epochs': 9}") {

@@ -16,8 +16,8 @@ submit() { id=$(hold --code . -- $quiet $py "$@"); finish $id >&2; }
 curves() { cvlab metrics $id --json | $py -c 'import json, sys
 for s in json.load(sys.stdin)["series"]:
     if not s["key"].startswith(("gpu", "system")): print(s["key"], s["count"], s["last_step"], s["last"])'; }
-series() { cvlab media $id --json | $py -c 'import json, sys
-for s in json.load(sys.stdin)["series"]: print(s["axis"], s["steps"], s["samples"], s["files"])'; }
+series() { cvlab files $id --json | $py -c 'import json, sys
+for s in json.load(sys.stdin)["media"]["series"]: print(s["axis"], s["steps"], s["samples"], s["files"])'; }
 `
 
 const mlflowScript = `put train.py 'import mlflow, numpy as np, sys
@@ -51,7 +51,7 @@ with SummaryWriter("tb") as w:
         w.add_image("val/pred", np.zeros((3, 8, 20), dtype="uint8"), step)
         w.add_images("val/batch", np.zeros((4, 3, 8, 8), dtype="uint8"), step)'
 submit train.py; series; cd
-cvlab get $id "$(cvlab media $id --step 3 --sample pred | grep -o '[^ ]*tfevents[^ ]*')" >&2
+cvlab get $id "$(cvlab files $id --step 3 --sample pred | grep -o '[^ ]*tfevents[^ ]*')" >&2
 $py -c 'import glob, PIL.Image; print(PIL.Image.open(glob.glob("step3_*.png")[0]).size)'`,
 			want: "step [0, 3, 11] ['batch', 'pred'] 6\n(20, 8)\n"},
 	}, "FRAMEWORKS="+frameworks)

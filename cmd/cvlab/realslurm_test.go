@@ -77,8 +77,8 @@ func TestRealLightningRequeuesUnderSrun(t *testing.T) {
 		out, _, _ := m.cvlab("logs", "1")
 		return strings.Contains(out, "training\n") || l.get(m, 1).Status.Ended()
 	})
-	sh("cvlab node drain m2 --now --yes")
+	sh("cvlab machine drain m2 --now --yes")
 	l.eventually(3*time.Minute, "the requeue", func() bool { return l.get(m, 1).Status != "running" })
 	sh("cvlab logs 1", "SLURMEnvironment rank 0 of 2 resumed False", "Handling auto-requeue signal", "requeing job 1")
-	sh("cvlab node resume m2; cvlab wait 1 --timeout 10m; cvlab logs 1; cvlab logs 1 --rank 1", "rank 0 of 2 resumed True", "rank 1 of 2 resumed True")
+	sh("cvlab machine resume m2; cvlab wait 1 --timeout 10m; cvlab logs 1; cvlab logs 1 --rank 1", "rank 0 of 2 resumed True", "rank 1 of 2 resumed True")
 }

@@ -89,10 +89,10 @@ func TestLibrariesLogToWandb(t *testing.T) {
 	l := newLab(t, 2, "--cpu-slots", "1")
 	l.must(os.CopyFS(code, os.DirFS("testdata/wandb")))
 	host, other := l.machines[0], l.machines[1]
-	host.must("drain", other.Name)
+	host.must("machine", "drain", other.Name)
 	last := uint64(0)
 	submit := func(args ...string) uint64 {
-		all := []string{"run", "--gpus", "0", "--code", code, "--environment", frameworks}
+		all := []string{"run", "--gpus", "0", "--code", code, "--python", frameworks}
 		for _, kv := range env {
 			all = append(all, "--env", kv)
 		}
@@ -126,8 +126,8 @@ func TestLibrariesLogToWandb(t *testing.T) {
 	}
 	importRuns := func(t *testing.T, dir string) uint64 {
 		t.Helper()
-		host.expect(t, 0, []string{"import", dir}, "1 imported, 0 already imported, 0 skipped")
-		host.expect(t, 0, []string{"import", dir}, "0 imported, 1 already imported")
+		host.expect(t, 0, []string{"project", "import", dir}, "1 imported, 0 already imported, 0 skipped")
+		host.expect(t, 0, []string{"project", "import", dir}, "0 imported, 1 already imported")
 		last++
 		l.waitStatus(other, last, fsm.Completed)
 		return last

@@ -54,7 +54,7 @@ echo 'def answer(): return 42' >$torch/lab_nets_main/hubconf.py
 echo hf_secret >~/.cache/huggingface/token
 cvlab dataset add hf ~/.cache/huggingface --lab; cvlab dataset add torch ~/.cache/torch --lab`)
 	serves.Store("other")
-	run := "run -f --environment none --env " + strings.ReplaceAll(variables, " ", " --env ")
+	run := "run -f --python none --env " + strings.ReplaceAll(variables, " ", " --env ")
 	want := []string{"loaded weights of tiny", "loaded weights of other", "token None", "state 7 42"}
 	l.sh(run+" --device m2 -- "+python+" load.py tiny other", append(want, "/hf, version", "/torch, version")...)
 	bo := "export HOME=/nonexistent CVLAB_TOKEN=" + regexp.MustCompile(`cvu_\S+`).FindString(l.sh("cvlab token create --user bo")) + "; "

@@ -2,10 +2,8 @@ package main
 
 import (
 	"flag"
-	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -87,9 +85,6 @@ func optionsPage(l message.Language) string {
 		if o.Flag != "" {
 			dashes = "--" + o.Flag
 		}
-		if shown := root.RenamedFlags[o.Flag]; shown != "" {
-			dashes = "--" + shown
-		}
 		rows = append(rows, []string{code(o.Key), code(o.Config), code(dashes), o.Meaning().In(l), o.Values.In(l)})
 	}
 	markdownTable(&b, head, rows)
@@ -139,19 +134,19 @@ func settingsPage(l message.Language) string {
 
 func commandsPage() string {
 	var b strings.Builder
-	b.WriteString("# Commands\n\nEvery command also accepts `--json` and `--server`. `cvlab COMMAND -h` prints the everyday flags, and `--help` all of them, with examples. `cvlab --version` prints the version.\n\n" +
-		"A run's `ID` may also be its name; see [Selecting runs](selecting.md#ids-and-names).\n")
+	b.WriteString("# Commands\n\nEvery command also accepts `--json`, `--server`, and `--data DIR`, which selects the cvlab service on that data directory. `cvlab COMMAND -h` prints the everyday flags, and `--help` all of them, with examples. `cvlab --version` prints the version.\n\n" +
+		"A run's `ID` may also be its name; see [Selecting runs](selecting.md#ids-and-names). `cvlab ls` is short for `cvlab queue`.\n")
 	tree := root.New(&cli.Env{IO: &term.IO{}})
 	for _, c := range allCommands(tree) {
-		if !c.HasParent() || help.Canonical(c) != c.CommandPath() || c.Parent().Name() == "completion" {
+		if !c.HasParent() || c.Parent().Name() == "completion" {
 			continue
 		}
 		own, shared := splitFlags(c)
+		if c.Parent().HasParent() && len(c.Aliases) > 0 {
+			shared += " Its short name is " + code(c.Aliases[0]) + "."
+		}
 		b.WriteString("\n## " + c.CommandPath() + "\n\n" + c.Short + "." + shared + "\n\n```text\n" + help.Reference(c, own, 100) + "```\n")
 	}
-	b.WriteString("\n## Older spellings\n\nThese spellings and abbreviations keep working, with their own piped output. " +
-		"Every command also accepts `--data DIR`, which selects the cvlab service on that data directory.\n\n")
-	markdownTable(&b, []string{"Current", "Also accepted"}, olderSpellings(tree))
 	return b.String()
 }
 
@@ -188,32 +183,6 @@ func splitFlags(c *cobra.Command) (own *pflag.FlagSet, shared string) {
 		return own, " It also has the flags of " + link + ", except " + strings.Join(missing, ", ") + "."
 	}
 	return own, " It also has these flags of " + link + ": " + strings.Join(same, ", ") + "."
-}
-
-// olderSpellings returns the other spellings of commands and flags, by the current one.
-func olderSpellings(tree *cobra.Command) (rows [][]string) {
-	older := map[string][]string{"machine list": {"cluster"}}
-	for old, shown := range root.RenamedFlags {
-		older["--"+shown] = []string{"--" + old}
-	}
-	for _, parent := range allCommands(tree) {
-		if parent.Name() == "runs" || help.Canonical(parent) != parent.CommandPath() {
-			continue
-		}
-		for _, c := range parent.Commands() {
-			shown := strings.TrimPrefix(help.Canonical(c), "cvlab ")
-			for _, name := range append([]string{c.Name()}, c.Aliases...) {
-				path := strings.TrimPrefix(parent.CommandPath()+" "+name, "cvlab ")
-				if path != shown && path != parent.Name()+" "+shown {
-					older[shown] = append(older[shown], path)
-				}
-			}
-		}
-	}
-	for _, shown := range slices.Sorted(maps.Keys(older)) {
-		rows = append(rows, []string{code(shown), code(strings.Join(older[shown], "`, `"))})
-	}
-	return rows
 }
 
 // allCommands returns c and all visible commands below it.

@@ -20,13 +20,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/deveronica/cvlab/cluster/raftlog"
-	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
-	"github.com/deveronica/cvlab/cmd/cvlab/internal/root"
-	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/executor/testlib/needs"
-	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/datadir"
-	"github.com/deveronica/cvlab/ui/server"
 )
 
 // releasedFixtures has one directory per release, written by testdata/genreleased.py:
@@ -35,20 +30,16 @@ import (
 //	killed.tar.*   optional: the same after kill -9, with work that the next start must recover
 //	state.backup   its backup
 //	holds.json     the API's responses before the node was stopped
-//	openapi.json   the routes and fields
-//	commands.json  the flags of each command
 //
-// From state version 18 on, it also has:
-//
-//	export.tar.*      an export of its projects
-//	messages.txt      the codes of its messages
+// From state version 18 on, export.tar.* is an export of its projects. Only the latest release has
+// the files of releasedinterface_test.go.
 //
 // From state version 19 on, aged.tar.* has data.tar.*, state.backup and holds.json of the same node
 // at a later time, when it had a Raft snapshot and log entries after that.
 const releasedFixtures = "testdata/released"
 
 var releasedDir = flag.String("released", releasedFixtures,
-	"`directory` with one subdirectory of stored data and interfaces per release")
+	"`directory` with one subdirectory of stored data per release")
 
 // release is the absolute path of one release's directory.
 type release string
@@ -90,6 +81,12 @@ func releaseOf(t *testing.T, version string) release {
 		t.Fatal(err)
 	}
 	return release(dir)
+}
+
+// isLatest reports whether programs may still rely on the release's interface.
+func (r release) isLatest() bool {
+	_, err := os.Stat(r.path("openapi.json"))
+	return err == nil
 }
 
 func (r release) path(name string) string { return filepath.Join(string(r), name) }
@@ -139,7 +136,7 @@ func TestReleasedDataDirectoriesOpen(t *testing.T) {
 // open starts m on the release's data, and checks it at the release's state version, at the newest
 // one, and after a restart.
 func (r release) open(m *machine) {
-	m.must("reset-identity", "--keep")
+	m.must("machine", "reset-identity", "--keep")
 	m.restart()
 	r.compare(m, true)
 	m.raiseVersion()
@@ -236,108 +233,10 @@ func TestReleasedBackupsRestore(t *testing.T) {
 		l := &lab{t: t, dir: t.TempDir()}
 		t.Cleanup(l.end)
 		m := l.machine("fresh", "--sim-gpus", "2")
-		m.must("restore", r.path("state.backup"), "--name", "fresh")
+		m.must("admin", "restore", r.path("state.backup"), "--name", "fresh")
 		m.restart()
 		r.compare(m, false)
 	})
-}
-
-func TestReleasedCommandsStay(t *testing.T) {
-	forEachRelease(t, func(t *testing.T, r release) {
-		root := root.New(&cli.Env{IO: &term.IO{Stdout: io.Discard, Stderr: io.Discard}})
-		root.InitDefaultHelpCmd()
-		root.InitDefaultCompletionCmd()
-		for name, flags := range decodeJSON[map[string][]string](t, r.read(t, "commands.json")) {
-			c, rest, err := root.Find(strings.Fields(name))
-			if err != nil || len(rest) > 0 {
-				t.Errorf("cvlab %s is gone (%v)", name, err)
-				continue
-			}
-			c.InitDefaultHelpFlag()
-			for _, f := range flags {
-				if c.Flag(f) == nil {
-					t.Errorf("cvlab %s has lost --%s", name, f)
-				}
-			}
-		}
-	})
-}
-
-// Stored messages are codes, and show as such if the catalog lacks their text.
-func TestReleasedMessageCodesStay(t *testing.T) {
-	forEachReleaseWith(t, "messages.txt", func(t *testing.T, r release) {
-		catalog, err := message.Source(message.English)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for code := range strings.FieldsSeq(string(r.read(t, "messages.txt"))) {
-			if catalog[code] == "" {
-				t.Errorf("the message %s is gone", code)
-			}
-		}
-	})
-}
-
-func TestReleasedAPIStays(t *testing.T) {
-	forEachRelease(t, func(t *testing.T, r release) {
-		document, err := server.OpenAPI("test")
-		if err != nil {
-			t.Fatal(err)
-		}
-		was := decodeJSON[map[string]any](t, r.read(t, "openapi.json"))
-		now := decodeJSON[map[string]any](t, document)
-		// Two operations shared this ID, which OpenAPI forbids. /api/metrics keeps it.
-		const renamed = "paths /metrics get operationId is getPrometheusMetrics, was getMetrics"
-		for _, part := range []string{"paths", "components"} {
-			for _, loss := range lostFromAPI(part, was[part], now[part]) {
-				if loss != renamed {
-					t.Error(loss)
-				}
-			}
-		}
-	})
-}
-
-// lostFromAPI lists the parts of an OpenAPI document that a newer one lacks or defines differently.
-// Lists are compared as sets.
-func lostFromAPI(at string, was, now any) (lost []string) {
-	switch was := was.(type) {
-	case map[string]any:
-		fields, ok := now.(map[string]any)
-		if !ok {
-			return []string{at + " is gone"}
-		}
-		for key, v := range was {
-			_, text := v.(string)
-			_, list := v.([]any)
-			switch {
-			case text && (key == "description" || key == "summary"):
-			case list && key == "required": // a field may become optional
-			case key == "schema" && was["in"] != nil: // a parameter is text, whatever its schema
-			case text && key == "type" && allowsType(fields, v):
-			default:
-				lost = append(lost, lostFromAPI(at+" "+key, v, fields[key])...)
-			}
-		}
-	case []any:
-		items, _ := now.([]any)
-		for _, v := range was {
-			if !slices.ContainsFunc(items, func(x any) bool { return lostFromAPI(at, v, x) == nil }) {
-				lost = append(lost, fmt.Sprintf("%s has lost %v", at, v))
-			}
-		}
-	default:
-		if was != now {
-			return []string{fmt.Sprintf("%s is %v, was %v", at, now, was)}
-		}
-	}
-	return lost
-}
-
-// allowsType reports whether a schema names no type, or several including the given one.
-func allowsType(schema map[string]any, name any) bool {
-	types, _ := schema["type"].([]any)
-	return schema["type"] == nil || slices.Contains(types, name)
 }
 
 // holds is the content of holds.json.
@@ -384,7 +283,9 @@ func (r release) compare(m *machine, files bool) {
 		if !files {
 			deleteFields(e["result"], "text") // a line of the log
 		}
-		m.holds("experiment "+id, e, m.ask("/api/queue/"+id))
+		now := m.ask("/api/queue/" + id)
+		m.holdsAsConditions("experiment "+id, e, now)
+		m.holds("experiment "+id, e, now)
 	}
 	m.holds("projects", want.Projects, m.ask("/api/projects"))
 	m.holds("users", want.Users, m.ask("/api/users"))
@@ -402,7 +303,9 @@ func (r release) compare(m *machine, files bool) {
 		deleteFields(want.Datasets, "ref", "machines", "holders", "problem", "boot_id")
 		m.holds("datasets", want.Datasets, m.ask("/api/datasets"))
 	}
-	m.wantPrometheus(want.Prometheus)
+	if r.isLatest() {
+		m.wantPrometheus(want.Prometheus)
+	}
 	r.compareRecords(m)
 	if !files {
 		return
@@ -422,6 +325,22 @@ func (r release) compare(m *machine, files bool) {
 		if got := m.must("logs", id); !strings.Contains(got, strings.TrimSpace(text)) {
 			t.Errorf("the log of experiment %s is %q, want %q", id, got, text)
 		}
+	}
+}
+
+// holdsAsConditions checks that a run has a condition for each field that a release had in its place,
+// and deletes those fields from was.
+func (m *machine) holdsAsConditions(at string, was map[string]any, now any) {
+	m.lab.t.Helper()
+	conditions, _ := now.(map[string]any)["conditions"].([]any)
+	codes, _ := was["codes"].(map[string]any)
+	for field, types := range map[string][]any{"requeued": {"requeued", "outage"}, "warning": {"warning"}, "outage": {"outage"}} {
+		wasSet := was[field] != nil && was[field] != ""
+		if wasSet && !slices.ContainsFunc(conditions, func(c any) bool { return slices.Contains(types, c.(map[string]any)["type"]) }) {
+			m.lab.t.Errorf("%s has no condition for its %s %v", at, field, was[field])
+		}
+		delete(was, field)
+		delete(codes, field)
 	}
 }
 
@@ -447,7 +366,7 @@ func deleteFields(v any, names ...string) {
 func (r release) compareRecords(m *machine) {
 	t := m.lab.t
 	t.Helper()
-	backup := m.must("backup", "-")
+	backup := m.must("admin", "backup", "-")
 	for line := range bytes.Lines(r.read(t, "state.backup")) {
 		var x struct {
 			Table  string
@@ -481,7 +400,7 @@ var rewordedSinceFirstRelease = strings.NewReplacer(
 	"reached its time limit on", "timed out on",
 	"was assigned to", "assigned to",
 	"was cancelled on", "cancelled on",
-	"waits until experiment 8 has completed", "Waiting for experiment 8 to complete",
+	"waits until experiment 8 has completed", "Waiting for run 8 to complete",
 )
 
 // equivalent reports whether a response field changed without losing stored data.
@@ -517,6 +436,10 @@ func (m *machine) holds(at string, want, got any) {
 		for key, v := range want {
 			if text, _ := now[key].(string); codes[key] != nil && text != "" {
 				continue // the wording may change; the code and its arguments are compared instead
+			}
+			texts, _ := now[key].([]any)
+			if list, is := v.([]any); is && codes[key+".0"] != nil && len(list) <= len(texts) {
+				continue // likewise for a list of texts
 			}
 			if key == "runs_as" && os.Geteuid() != 0 {
 				continue // it describes the responding node, which was root's

@@ -94,7 +94,7 @@ var notImported = map[string][]string{
 		"node", "node_id", "nodes", "gpus", "gpu_seconds", "idle_gpu_seconds", "work_dir",
 	},
 	"describes its attempts, which become one": {
-		"attempt", "attempts", "restart", "timeline", "conditions",
+		"attempt", "attempts", "restart", "timeline", "conditions", "requeued",
 	},
 	"is shown only for a generated name":       {"label"},
 	"is replaced by the run's own config.yaml": {"config", "params"},

@@ -36,7 +36,7 @@ func sha256Hex(content string) string { return fmt.Sprintf("%x", sha256.Sum256([
 func (m *machine) wantFiles(want attemptFiles) {
 	t := m.lab.t
 	t.Helper()
-	at := fmt.Sprintf("attempt %d of experiment %d on %s", want.Attempt, want.Experiment, m.Name)
+	at := fmt.Sprintf("attempt %d of run %d on %s", want.Attempt, want.Experiment, m.Name)
 	c := m.client()
 	q := client.FilesQuery{ID: want.Experiment, Attempt: want.Attempt}
 	list, err := c.Files(t.Context(), q)
@@ -83,7 +83,7 @@ func (r release) startInPlace(t *testing.T, name string) *machine {
 	m.wrapper = []string{needs.Program(t, "unshare", "util-linux"),
 		"--pid", "--mount-proc", "--kill-child", "sh", "-c", enter, m.Dir}
 	m.args = append(m.args, "--data", "/var/lib/cvlab", "--cpu-slots", "8")
-	m.must("reset-identity", "--keep")
+	m.must("machine", "reset-identity", "--keep")
 	m.restart()
 	return m
 }
@@ -132,7 +132,7 @@ func (m *machine) continueReleasedRuns() {
 	if e := decodeJSON[api.Detail](t, []byte(m.must("show", "paused", "--json"))); e.Paused == nil {
 		t.Errorf("the paused run is %s, and not paused", e.Status)
 	}
-	m.must("resume", m.Name)
+	m.must("machine", "resume", m.Name)
 	m.wantCompleted("paused", 2, "loaded epoch 2\n")
 
 	// The machine of the runs named copy-* is gone.

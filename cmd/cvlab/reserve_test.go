@@ -11,17 +11,17 @@ func TestReserveAndScheduling(t *testing.T) {
 		args, want string
 		code       int
 	}{
-		{"reserve m1", "Missing machine or end time", exitUsage},
-		{"reserve m1 --to 25:00", "Invalid time", exitUsage},
-		{"reserve m1 --to +2h --maintenance --note driver", "reservation 1: m1 for maintenance until", 0},
-		{"reserve", "driver", 0},
+		{"gpu reserve m1", "Missing machine or end time", exitUsage},
+		{"gpu reserve m1 --to 25:00", "Invalid time", exitUsage},
+		{"gpu reserve m1 --to +2h --maintenance --note driver", "reservation 1: m1 for maintenance until", 0},
+		{"gpu reserve", "driver", 0},
 		{"run --preemptible -- true", "added to the queue", 0},
-		{"share", "project ", 0},
-		{"unreserve 1", "cancelled reservation 1", 0},
-		{"reserve", "No reservations", 0},
-		{"scheduling --packing on", "order fair", 0},
-		{"scheduling --order shortest", "packing on", 0},
-		{"scheduling --order best", "Invalid --order", exitUsage},
+		{"gpu fair-share", "project ", 0},
+		{"gpu unreserve 1", "cancelled reservation 1", 0},
+		{"gpu reserve", "No reservations", 0},
+		{"admin scheduling --packing on", "order fair", 0},
+		{"admin scheduling --order shortest", "packing on", 0},
+		{"admin scheduling --order best", "Invalid --order", exitUsage},
 	} {
 		stdout, stderr, code := m.cvlab(strings.Fields(c.args)...)
 		if got := strings.Join(strings.Fields(stdout+stderr), " "); code != c.code || !strings.Contains(got, c.want) {

@@ -19,9 +19,9 @@ func TestTimeSlicingCommands(t *testing.T) {
 		args, want string
 		code       int
 	}{
-		{"scheduling", "time-slicing on", 0},
-		{"scheduling --min-slice 1h30m", "min-slice 1h30m", 0},
-		{"scheduling --time-slicing maybe", "Invalid --time-slicing", exitUsage},
+		{"admin scheduling", "time-slicing on", 0},
+		{"admin scheduling --min-slice 1h30m", "min-slice 1h30m", 0},
+		{"admin scheduling --time-slicing maybe", "Invalid --time-slicing", exitUsage},
 		{"run --resumable no -- true", "--resumable=false", exitUsage},
 		{"run --resumable --gpus 1 --time-limit 5h -- sleep 600", "", 0},
 		{"resumable 1", "yes: its owner declared", 0},
@@ -35,9 +35,9 @@ func TestTimeSlicingCommands(t *testing.T) {
 		{"queue --status paused", "0 pending, 0 running", 0},
 		{"cancel --status paused", "match", exitFailed},
 		{"cancel --status paused,held", "have the status pending", exitUsage},
-		{"share", "resumable run is charged as 0.", 0},
+		{"gpu fair-share", "resumable run is charged as 0.", 0},
 		{"limit set --everyone --high no", "everyone unlimited unlimited unlimited no no", 0},
-		{"scheduling --time-slicing off", "time-slicing off", 0},
+		{"admin scheduling --time-slicing off", "time-slicing off", 0},
 	} {
 		if got, code := printed(c.args); code != c.code || !strings.Contains(got, c.want) {
 			t.Errorf("cvlab %s: exit code %d, %q; want %d, %q", c.args, code, got, c.code, c.want)
@@ -50,7 +50,7 @@ func TestTimeSlicingCommands(t *testing.T) {
 	l.waitStatus(m, 1, fsm.Running)
 	for args, want := range map[string]string{
 		"queue":                          "m left",
-		"devices":                        "Available on one machine: 1 GPU at ",
+		"machine list":                   "Available on one machine: 1 GPU at ",
 		"run --dry-run --gpus 1 -- true": "Expected start: about ",
 	} {
 		// Estimates need a recent health report.

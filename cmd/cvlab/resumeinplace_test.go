@@ -23,7 +23,7 @@ commit; id=$(hold --retries 2 -- sh train.sh); cvlab release $id >&2; cvlab wait
 		name: "names that are not UTF-8",
 		script: `mkdir names; cd names; put train.sh 'd=$(printf "\260\241"); mkdir -p $d; echo $CVLAB_ATTEMPT >> $d/$d.csv; [ $CVLAB_ATTEMPT = 2 ]'
 commit; id=$(hold --retries 1 -- sh train.sh); cvlab release $id >&2; cvlab wait $id >&2
-cvlab files $id | grep -ao 'code/[^ ]*csv'; cvlab get $id -o got >&2; cat got/code/$(printf '\260\241/\260\241').csv`,
+cvlab files $id | grep -ao '^code/[^ ]*csv'; cvlab get $id -o got >&2; cat got/code/$(printf '\260\241/\260\241').csv`,
 		want: "code/\ufffdB0\ufffdA1/\ufffdB0\ufffdA1.csv\n1\n2\n",
 	}, {
 		name: "clean starts",

@@ -28,7 +28,7 @@ func TestSearchFromTheCommandLine(t *testing.T) {
 	var seed string
 	for _, seed = range strings.Fields("seed=1 seed=2 seed=3 seed=4 seed=5 seed=6 seed=7 seed=8") {
 		if preview := run("--dry-run", "--search", seed); strings.Contains(preview, "3  lr=1.0e-9") {
-			says(preview, "Would add 3 experiments", "3 trials with random values, 1 in parallel, seed", "lr: 0.01, 0.02, 1.0e-9")
+			says(preview, "Would add 3 runs", "3 trials with random values, 1 in parallel, seed", "lr: 0.01, 0.02, 1.0e-9")
 			break
 		}
 	}
@@ -40,7 +40,7 @@ func TestSearchFromTheCommandLine(t *testing.T) {
 	m.must("release", "1-3")
 	says(m.must("wait", "--sweep", "1"), "3 cancelled", "(stopped early)")
 	says(m.must("show", "3"), "lr1.0e-9", "Stopped early: at step", "rank 3 of 3 trials")
-	says(m.must("search", "2"), "1: 2 completed, 1 stopped early", "highest accuracy (guessed)", "best       experiment")
+	says(m.must("search", "2"), "1: 2 completed, 1 stopped early", "highest accuracy (guessed)", "best       run")
 
 	m.must("rerun", "--hold", "3")
 	says(m.must("show", "4"), "lr1.0e-9")

@@ -109,7 +109,7 @@ func (s selectionLab) find(t *testing.T) {
 	wantDialog(t, s.ana, "", 0, say("queue"), "add --all")
 	wantDialog(t, s.ana, "", 0, say("logs"), "newest run, 3", "val_acc=0.3")
 	wantDialog(t, s.bob, "", exitUsage, say("logs"), "Missing run ID")
-	for _, line := range []string{"table --mine lr>0.1", "table vit --search lr>0.1", "table --user ana --status completed --text lr>0.1"} {
+	for _, line := range []string{"table --mine lr>0.1", "table vit --text lr>0.1", "table --user ana --status completed --text lr>0.1"} {
 		wantOutput(t, s.ana, 0, say("%s", line), "0.2", "0.3", "!0.1")
 	}
 	wantOutput(t, s.bob, exitFailed, say("table vit --mine"))

@@ -111,7 +111,7 @@ func fourPeopleShare(t *testing.T, daemon string) {
 	}
 	for name, runs := range map[string]int{"ana": 2, "bob": 1, "eve": 1, "tim": 2} {
 		var usage api.UsageAnswer
-		l.must(json.Unmarshal([]byte(s.people[name].must("usage", "--since", "2020-01", "--json")), &usage))
+		l.must(json.Unmarshal([]byte(s.people[name].must("gpu", "usage", "--since", "2020-01", "--json")), &usage))
 		var got api.UsageSum
 		for _, row := range usage.Rows {
 			if row.User == name {
@@ -258,8 +258,8 @@ func TestHomesOnAFileServerThatRefusesRoot(t *testing.T) {
 	}{
 		{"run --follow --no-code", []string{"tool"}, ana.home + "/bin/tool"},
 		{"run --follow --no-code", []string{"sh", "-c", "touch ~/made; stat -c '%U %a' ~/made"}, "ana 640"},
-		{"run --follow --no-code --environment ~/venv", []string{"tool"}, ana.home + "/venv/bin/tool"},
-		{"run --follow --no-code --environment vision", []string{"printenv", "CONDA_PREFIX"}, ana.home + "/miniconda3/envs/vision"},
+		{"run --follow --no-code --python ~/venv", []string{"tool"}, ana.home + "/venv/bin/tool"},
+		{"run --follow --no-code --python vision", []string{"printenv", "CONDA_PREFIX"}, ana.home + "/miniconda3/envs/vision"},
 		{"run --follow --code " + ana.home + "/project", []string{"sh", "train.sh"}, "cats"},
 		{"shell", []string{"tool"}, ana.home + "/bin/tool"},
 	} {

@@ -22,7 +22,7 @@ func (m *machine) terminal(t testing.TB, script string, env ...string) (stdout, 
 	t.Helper()
 	const functions = `set -e
 put() { mkdir -p "$(dirname "$1")"; printf '%s\n' "$2" > "$1"; }
-hold() { cvlab run --gpus 0 --hold "$@" | sed -n 's/^experiment \([0-9]*\) added.*/\1/p'; }
+hold() { cvlab run --gpus 0 --hold "$@" | sed -n 's/^run \([0-9]*\) added.*/\1/p'; }
 finish() { cvlab release "$1" >&2; cvlab logs -f "$1"; }
 commit() { git init -q; git add -A; git -c user.name=a -c user.email=a@example.org commit -qm start; }
 `
@@ -116,7 +116,7 @@ a=$(hold --with local.txt -- sh job.sh); b=$(hold -- sh ../eval.sh)
 put ../common/word edited; finish $a; finish $b
 cvlab get $a code/tools/best.pt -o ~/new >&2; cvlab get $a code/best.pt -o ~/old >&2; cat ~/new/best.pt ~/old/best.pt
 put use.sh 'cat in.pt'; c=$(hold --file in.pt=$a/code/best.pt -- sh use.sh); finish $c; cvlab files $c | grep -c in.pt || true
-finish $(cvlab rerun $b --hold --code . | sed -n 's/^experiment \([0-9]*\) added.*/\1/p')
+finish $(cvlab rerun $b --hold --code . | sed -n 's/^run \([0-9]*\) added.*/\1/p')
 truncate -s 2G ../large; put here.sh 'basename $PWD'; finish $(hold -- sh here.sh)`,
 		want:  "submitted\nlinked\nwith\nstart\ntools\nsubmitted\nbest\nbest\nbest\n0\nedited\ncode\n",
 		notes: []string{"shipping the whole repository", "runs start in tools", "warning: cannot upload all of"},

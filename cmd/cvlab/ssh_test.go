@@ -232,7 +232,7 @@ func TestSSH(t *testing.T) {
 		t.Errorf("after a cancel, dev.cvlab is experiment %q, want 3", got)
 	}
 
-	ana.must("run", "--no-code", "--nodes", "2", "--gpus", "1", "--", "sleep", "600")
+	ana.must("run", "--no-code", "--machines", "2", "--gpus", "1", "--", "sleep", "600")
 	second := ana.ssh("4-rank1.cvlab", "echo $CVLAB_NODE") + ana.must("exec", "4", "--rank", "1", "--", "printenv", "CVLAB_NODE")
 	if nodes := l.get(entry, 4).Nodes; second != strings.Repeat(nodes[1]+"\n", 2) {
 		t.Errorf("rank 1 of %q is on %q", nodes, second)

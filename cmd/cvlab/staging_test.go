@@ -30,7 +30,7 @@ func TestAGangStartsFromStagedFiles(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 2, "--sim-gpus", "1")
 	// Rank 0 fails once rank 1 has written its shard.
-	l.machines[0].must("run", "--no-code", "--retries", "1", "--nodes", "2", "--", "sh", "-c", fmt.Sprintf(`
+	l.machines[0].must("run", "--no-code", "--retries", "1", "--machines", "2", "--", "sh", "-c", fmt.Sprintf(`
 		if [ $CVLAB_ATTEMPT = 2 ]; then [ -s shard0 ] && [ -s shard$NODE_RANK ]; exit; fi
 		truncate -s %d shard$NODE_RANK
 		if [ $NODE_RANK = 1 ]; then touch %[2]s/written; exit; fi

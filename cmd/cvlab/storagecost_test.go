@@ -109,7 +109,7 @@ func benchmarkMoves(b *testing.B) {
 		l.await(fmt.Sprint("saved-", n))
 		l.settle()
 		l.only(l.machines[n%3])
-		l.machines[0].cvlabWithin(costPatience, "drain", l.machines[(n-1)%3].Name, "--now")
+		l.machines[0].cvlabWithin(costPatience, "machine", "drain", l.machines[(n-1)%3].Name, "--now")
 	}
 	l.await(fmt.Sprint("saved-", attempts))
 	l.waitStatus(l.machines[0], 1, fsm.Completed)
@@ -148,10 +148,10 @@ func newCostLab(b *testing.B, machines int) costLab {
 func (l costLab) only(open *machine) {
 	for _, m := range l.machines {
 		if m != open {
-			m.must("drain", m.Name)
+			m.must("machine", "drain", m.Name)
 		}
 	}
-	open.must("resume", open.Name)
+	open.must("machine", "resume", open.Name)
 }
 
 func (l costLab) run(script string) {

@@ -84,16 +84,16 @@ func TestStory(t *testing.T) {
 
 // Both GPUs are taken, so the next experiment waits; why names the machine and the numbers.
 func storyWait(t *testing.T, l *lab, m *machine) {
-	m.expect(t, 0, append(say("run --gpus 2 --name big --"), l.job("600", 0)...), "experiment 1 added", "big")
+	m.expect(t, 0, append(say("run --gpus 2 --name big --"), l.job("600", 0)...), "run 1 added", "big")
 	l.ended(m, "1", fsm.Running)
-	m.expect(t, 0, say("run --gpus 1 --name small -- true"), "experiment 2")
+	m.expect(t, 0, say("run --gpus 1 --name small -- true"), "run 2")
 	l.eventually(10*time.Second, "a reason", func() bool { return strings.Contains(m.must("why", "2"), "of 2 GPUs") })
-	m.expect(t, 0, say("why 2"), "m1", "0 of 2 GPUs", "experiment 1")
+	m.expect(t, 0, say("why 2"), "m1", "0 of 2 GPUs", "run 1")
 	m.expect(t, 0, say("queue"), "1 pending, 1 running", "big", "small", "m1 (2 GPUs)", "Needs 1 GPU")
 	m.expect(t, 0, say("show 1"), "running", "2 GPUs", "ATTEMPT", "m1")
-	m.expect(t, 0, say("devices"), "m1", "busy", "Simulated")
+	m.expect(t, 0, say("machine list"), "m1", "busy", "Simulated")
 	m.expect(t, 0, []string{"__complete", "show", "1", ""}, "2\tsmall, pending\n")
-	m.expect(t, 0, []string{"__complete", "drain", ""}, "m1\n")
+	m.expect(t, 0, []string{"__complete", "machine", "drain", ""}, "m1\n")
 	l.eventually(10*time.Second, "a line of output", func() bool { return strings.Contains(m.must("logs", "1"), "line 1\n") })
 	l.letGo()
 	m.expect(t, 0, say("logs -f 1"), "line 1\n")
@@ -145,7 +145,7 @@ func storyChange(t *testing.T, l *lab, m *machine) {
 	m.expect(t, 0, say("retry %s", waiting), "back in the queue: "+waiting)
 	l.ended(m, waiting, fsm.Completed)
 	m.expect(t, exitFailed, say("retry %s", waiting), "completed")
-	m.expect(t, 0, say("projects"), "change", "default")
+	m.expect(t, 0, say("project list"), "change", "default")
 }
 
 func storySubmit(t *testing.T, l *lab, m *machine) {
@@ -194,8 +194,8 @@ func storyExample(t *testing.T, l *lab, m *machine) {
 	if !strings.HasPrefix(out, "0 pending, 0 running, 4 completed\n") {
 		t.Fatalf("the sweep ended as\n%s%s", out, m.must("logs", strings.Fields(strings.Split(out, "\n")[3])[0]))
 	}
-	m.expect(t, 0, say("projects digits --metric val_loss"), "best     val_loss", "VAL_LOSS")
-	m.expect(t, 0, say("projects"), "val_loss ")
+	m.expect(t, 0, say("project set digits --metric val_loss"), "best     val_loss", "VAL_LOSS")
+	m.expect(t, 0, say("project list"), "val_loss ")
 	found := 0
 	l.must(filepath.WalkDir(filepath.Join(m.Dir, "runs"), func(path string, d os.DirEntry, err error) error {
 		if err == nil && strings.HasSuffix(path, ".csv") {
@@ -250,13 +250,13 @@ func storyTerminal(t *testing.T, m *machine) {
 		{"show " + id, "cvlab logs " + id},
 		{"queue", "cvlab release " + held},
 		{"release " + held, "cvlab queue"},
-		{"devices", "cvlab queue"},
+		{"machine list", "cvlab queue"},
 		{"cluster", "cvlab token create --join"},
-		{"projects", "cvlab queue --all --project"},
+		{"project list", "cvlab queue --all --project"},
 		{"queue --status failed", "cvlab why"},
 		{"queue --status completed", "cvlab show"},
-		{"drain m1", "cvlab machine resume m1"},
-		{"resume m1", "m1"},
+		{"machine drain m1", "cvlab machine resume m1"},
+		{"machine resume m1", "m1"},
 	} {
 		if text := u.onTerminal(strings.Fields(c.args)...); !strings.Contains(text, c.next) {
 			t.Errorf("cvlab %s does not name %q:\n%s", c.args, c.next, text)
@@ -274,7 +274,7 @@ func storyPeople(t *testing.T, m *machine) {
 	if out, errs, code := ana.cvlab("queue", "--all"); code != 0 || !strings.Contains(out, "completed") {
 		t.Errorf("a viewer reads with exit code %d: %s%s", code, out, errs)
 	}
-	for _, args := range [][]string{say("run -- true"), say("cancel 1"), say("token create --join"), say("drain m1")} {
+	for _, args := range [][]string{say("run -- true"), say("cancel 1"), say("token create --join"), say("machine drain m1")} {
 		if _, errs, code := ana.cvlab(args...); code != exitNotAllowed || !strings.Contains(errs, "viewer") {
 			t.Errorf("a viewer's %v: exit code %d, said %q; want %d", args, code, errs, exitNotAllowed)
 		}
@@ -295,8 +295,8 @@ func storyPeople(t *testing.T, m *machine) {
 // Every command that has something to tell tells it to programs too.
 func storyJSON(t *testing.T, m *machine) {
 	for _, args := range [][]string{
-		nil, say("queue"), say("queue -a"), say("show 1"), say("why 1"), say("ckpt ls 1"), say("projects"), say("devices"), say("cluster"), say("token list"), say("token create --join"),
-		say("run --device cpu -- true"), say("run --dry-run testdata/seed.yaml"), say("run --hold --device cpu -- true"), say("version"), say("drain m1"), say("resume m1"), say("openapi"), say("run --key once --device cpu -- true"),
+		nil, say("queue"), say("queue -a"), say("show 1"), say("why 1"), say("files 1"), say("project list"), say("machine list"), say("cluster"), say("token list"), say("token create --join"),
+		say("run --device cpu -- true"), say("run --dry-run testdata/seed.yaml"), say("run --hold --device cpu -- true"), say("version"), say("machine drain m1"), say("machine resume m1"), say("openapi"), say("run --key once --device cpu -- true"),
 		say("cancel --status held"),
 	} {
 		out, errs, code := m.cvlab(append([]string{"--json"}, args...)...)
@@ -311,13 +311,13 @@ func storyJSON(t *testing.T, m *machine) {
 }
 
 func storyDrain(t *testing.T, l *lab, m *machine) {
-	m.expect(t, 0, say("drain m1"), "cvlab node resume m1")
-	m.expect(t, 0, say("devices"), "draining")
+	m.expect(t, 0, say("machine drain m1"), "cvlab machine resume m1")
+	m.expect(t, 0, say("machine list"), "draining")
 	id := m.added(t, say("--gpus 1 -- true")...)
 	l.eventually(10*time.Second, "the reason", func() bool { return strings.Contains(m.must("why", id), "drain") })
-	m.expect(t, 0, say("resume m1"), "Resumed scheduling")
+	m.expect(t, 0, say("machine resume m1"), "Resumed scheduling")
 	m.expect(t, 0, say("logs -f %s", id))
-	m.expect(t, exitFailed, say("drain nowhere"), "nowhere")
+	m.expect(t, exitFailed, say("machine drain nowhere"), "nowhere")
 }
 
 // A machine that only votes and serves gets no work; one that only works serves no pages, but all the rest.
@@ -390,7 +390,7 @@ func TestEnvironment(t *testing.T) {
 	if err := cmd.Wait(); err != nil {
 		t.Errorf("a node told to end ends with %v", err)
 	}
-	for _, w := range []string{"cluster  lab-pc-7", "node     lab-pc-7", "cvlab join 127.0.0.1:", "CVLAB_JOIN_TOKEN=", "/login?code=", "cvlab run"} {
+	for _, w := range []string{"cluster  lab-pc-7", "machine  lab-pc-7", "cvlab join 127.0.0.1:", "CVLAB_JOIN_TOKEN=", "/login?code=", "cvlab run"} {
 		if !strings.Contains(said(), w) {
 			t.Errorf("up does not say %q:\n%s", w, said())
 		}

@@ -31,7 +31,7 @@ esac >> metrics.csv
 		code       int
 	}{
 		{"논문", "net n val_iou ↑ test_iou ↑ val_loss ↓ deep 2 (1 failed) 0.820 ± 0.014 0.720 ± 0.014 * 2.00 ± 0.00 * wide 3 0.930 ± 0.020 * 0.630 ± 0.020 ", 0},
-		{"2 --by net --metrics test_iou", "over seed. Values at the step with the highest val_iou. Not averaged (failed): #6.", 0},
+		{"2 --by net --metric test_iou", "over seed. Values at the step with the highest val_iou. Not averaged (failed): #6.", 0},
 		{"2 -m test_iou --include failed", "deep 3 (incl. 1 failed) 0.730 ± 0.020 *", 0},
 		{"1-2 -m test_iou --percent --digits 1", "2 62.0 ± 1.4 ", 0},
 		{"논문 seed<5 -m test_iou --at last", "wide 2 0.990 ± 0.000 *", 0},

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -13,9 +14,9 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// pipedWord matches the words that only piped output keeps. The IDs of some tokens begin with
+// retiredWord matches the words that only the API keeps. The IDs of some tokens begin with
 // "node-".
-var pipedWord = regexp.MustCompile(`(?i)\b(experiments?\b|nodes?\s)`)
+var retiredWord = regexp.MustCompile(`(?i)\b(experiments?\b|nodes?\s)`)
 
 // Every table fits a real terminal of 80 and of 120 columns, also with long and wide names.
 func storyTables(t *testing.T, l *lab, m *machine) {
@@ -44,7 +45,7 @@ func storyTables(t *testing.T, l *lab, m *machine) {
 			"limit,user list,token list,report list,view list", first, failed, long), ",") {
 			output := u.onTerminalOf(width, strings.Fields(command)...)
 			wantTablesFit(t, width, command, output)
-			if word := pipedWord.FindString(term.Unstyle(output)); word != "" {
+			if word := retiredWord.FindString(term.Unstyle(output)); word != "" {
 				t.Errorf("cvlab %s says %q on a terminal:\n%s", command, word, output)
 			}
 		}
@@ -61,11 +62,9 @@ func storyTables(t *testing.T, l *lab, m *machine) {
 	if got := u.onTerminalOf(80, "why", failed, "--details"); !strings.Contains(got, "cvlab shell --like "+failed) {
 		t.Errorf("cvlab why --details is not complete:\n%s", got)
 	}
-	for command, extra := range map[string]string{"limit": " of ∞", "user list": "ACCESS"} {
-		piped, _, _ := u.cvlab(strings.Fields(command)...)
-		if got := u.onTerminalOf(120, strings.Fields(command)...); !strings.Contains(got, extra) || strings.Contains(piped, extra) {
-			t.Errorf("only the terminal should get %q from %s, but it got:\n%s\nand the pipe:\n%s", extra, command, got, piped)
-		}
+	for command := range strings.SplitSeq(fmt.Sprintf("queue --sweep %[1]s,show %[1]s,show %[2]s,why %[2]s --details,sweep %[1]s,"+
+		"table %[1]s,metrics %[1]s,files %[1]s --all,diff %[1]s %[2]s,project show %[3]s,cluster,limit,user list", first, failed, long), ",") {
+		wantSameWordsInPipe(t, u, strings.Fields(command))
 	}
 	for _, setting := range []string{"NO_COLOR=1", "TERM=dumb"} {
 		plain := newPerson(t, "CVLAB_DATA_DIR="+m.Dir, "TERM=xterm", "NO_COLOR=", setting)
@@ -73,9 +72,45 @@ func storyTables(t *testing.T, l *lab, m *machine) {
 			t.Errorf("with %s the terminal got %q", setting, got)
 		}
 	}
-	if out, _, _ := u.cvlab("queue", "--mine"); strings.Count(out, long+" [lr=") != 3 || strings.Contains(out, "\x1b") {
+	if out, _, _ := u.cvlab("queue", "--mine"); strings.Count(out, long+"  lr=") != 3 || strings.Contains(out, "\x1b") {
 		t.Errorf("a pipe does not get every experiment in full:\n%s", out)
 	}
+}
+
+// passingTime matches the values that change between two commands.
+var passingTime = regexp.MustCompile(`\b(\d+m)?\d+s( ago)?\b|\bnow\b`)
+
+// columnName matches a word of a table's header.
+var columnName = regexp.MustCompile(`^[A-Z]{2,}$`)
+
+// wantSameWordsInPipe checks that a pipe gets the words of a wide terminal, without colors and
+// without the hints at the end. Only the pipe has the columns that are empty.
+func wantSameWordsInPipe(t *testing.T, u *person, args []string) {
+	t.Helper()
+	words := func(text string) []string {
+		all := strings.Fields(passingTime.ReplaceAllString(text, "-"))
+		return slices.DeleteFunc(all, func(word string) bool { return word == "-" })
+	}
+	var piped, shown string
+	for range 3 { // a measurement may arrive between two commands
+		out, notes, _ := u.cvlab(args...)
+		piped = out + notes
+		shown = term.Unstyle(u.onTerminalOf(500, args...))
+		rest := words(shown)
+		same := piped != "" && !strings.Contains(piped, "\x1b")
+		for _, word := range words(piped) {
+			if len(rest) > 0 && rest[0] == word {
+				rest = rest[1:]
+			} else if !columnName.MatchString(word) {
+				same = false
+			}
+		}
+		onlyHintsLeft := len(rest) == 0 || strings.Contains(strings.ReplaceAll(shown, "\r", ""), "\n\n"+rest[0])
+		if same && onlyHintsLeft {
+			return
+		}
+	}
+	t.Errorf("cvlab %s prints on a terminal:\n%s\nand in a pipe:\n%s", args, shown, piped)
 }
 
 // wantTablesFit checks that output has a table, and that all tables fit the width. A table begins

@@ -127,13 +127,13 @@ func TestRealFrameworksResume(t *testing.T) {
 			third := l.machines[2]
 			l.must(os.CopyFS(l.projects, os.DirFS("testdata/unmodified")))
 			l.must(os.WriteFile(filepath.Join(l.projects, "cvlab_run.py"), []byte(first.must("example", "python")), 0o644))
-			first.must("drain", second.Name)
-			first.must("drain", third.Name)
+			first.must("machine", "drain", second.Name)
+			first.must("machine", "drain", third.Name)
 
 			held := make([]gates, len(trainings))
 			for i, tr := range trainings {
 				held[i] = newGates(t)
-				args := []string{"run", "--gpus", "0", "--environment", environment, "--env", "GATES=" + string(held[i]), "--env", "OMP_NUM_THREADS=1", "--"}
+				args := []string{"run", "--gpus", "0", "--python", environment, "--env", "GATES=" + string(held[i]), "--env", "OMP_NUM_THREADS=1", "--"}
 				cmd := exec.CommandContext(t.Context(), l.program(), append(args, tr.command...)...)
 				cmd.Dir = l.projects
 				cmd.Env = append(processes.Environment(), "CVLAB_DATA_DIR="+first.Dir)
@@ -166,16 +166,16 @@ func TestRealFrameworksResume(t *testing.T) {
 			each("to reach the first gate", func(_ uint64, g gates) bool { return g.reached(drainedAt) })
 			// A script that waits at its gate uses up the time for a checkpoint and the grace
 			// period.
-			if _, errs, code := first.cvlabWithin(5*time.Minute, "drain", first.Name, "--now", "--yes"); code != 0 {
+			if _, errs, code := first.cvlabWithin(5*time.Minute, "machine", "drain", first.Name, "--now", "--yes"); code != 0 {
 				t.Fatalf("drain: exit code %d: %s", code, errs)
 			}
 			release(1, drainedAt)
-			first.must("resume", second.Name)
+			first.must("machine", "resume", second.Name)
 			each("to reach the second gate", func(_ uint64, g gates) bool { return g.reached(wipedAt) })
 			each("to be copied", func(id uint64, g gates) bool { return copied(l, second, l.get(third, id).Attempts[1], g) })
 			l.wipe(second)
 			release(2, wipedAt)
-			third.must("resume", third.Name)
+			third.must("machine", "resume", third.Name)
 			each("to complete", func(id uint64, _ gates) bool {
 				d, err := third.client().Get(t.Context(), id)
 				return err == nil && d.Status == fsm.Completed

@@ -114,11 +114,11 @@ func (l viewLab) accountsForWriter(r *rand.Rand, ending, last string) {
 	l.must(os.WriteFile(filepath.Join(l.localOf(l.machines[0]), "work/write.sh"), []byte(script), 0o644))
 	l.t.Logf("%s on %s:\n%s", ending, m.Name, script)
 	others := slices.DeleteFunc(slices.Clone(l.machines), func(o *machine) bool { return o == m })
-	l.sh("cvlab drain " + others[0].Name + "; cvlab drain " + others[1].Name)
+	l.sh("cvlab machine drain " + others[0].Name + "; cvlab machine drain " + others[1].Name)
 	// The test's directories may be in /tmp, which would be exempt without TMPDIR.
 	id := l.first(l.sh(user + `cd ~/work; run --env TMPDIR=/dev/shm --local-data none --dataset own=$HOME/own --dataset shared=$HOME/shared --dataset hf=$HOME/hf -- sh write.sh`))
 	l.eventually(time.Minute, "the writer", func() bool { return strings.Contains(l.sh("cvlab logs "+word(id)+" || true"), "finished\n") })
-	l.sh("cvlab resume " + others[0].Name + "; cvlab resume " + others[1].Name)
+	l.sh("cvlab machine resume " + others[0].Name + "; cvlab machine resume " + others[1].Name)
 	fetched := filepath.Join(l.witness, ending)
 	if l.endWriter(id, m, ending) {
 		// An interruption right after the writes may pass for one in the middle of a save.
@@ -167,8 +167,8 @@ func (l viewLab) endWriter(id uint64, m *machine, ending string) bool {
 		l.sh("cvlab cancel " + word(id))
 		status = fsm.Cancelled
 	case "drain":
-		l.sh("cvlab drain --now --yes " + m.Name)
-		defer l.sh("cvlab resume " + m.Name)
+		l.sh("cvlab machine drain --now --yes " + m.Name)
+		defer l.sh("cvlab machine resume " + m.Name)
 	case "crash":
 		m.kill() // its PID namespace ends a moment later
 		l.eventually(time.Minute, "the end of "+m.Name, func() bool { return !datadir.Locked(m.Dir) })

@@ -120,7 +120,7 @@ func TestALabsYear(t *testing.T) {
 	m1.kill() // to give it a directory that the others do not have
 	m1.wrapper = []string{needs.Program(t, "unshare", "util-linux"), "--mount", "sh", "-c", `mount -t tmpfs home "$0" && echo meow >"$0/cat.txt" && exec "$@"`, data}
 	m1.restart()
-	m1.member(kim).must("dataset", "add", "pets", data, "--node", "m1")
+	m1.member(kim).must("dataset", "add", "pets", data, "--machine", "m1")
 	m1.member(kim).must("project", "readers", "thesis", "--private")
 	for _, m := range y.machines {
 		y.train(m, m.member(kim), "thesis-"+m.Name, "--project", "thesis")
@@ -129,8 +129,8 @@ func TestALabsYear(t *testing.T) {
 	// Each machine goes right after it has produced a result.
 	m4 := y.add(m1)
 	y.train(m1, m1, "last-of-m1")
-	m1.expect(t, 0, say("node leave --dry-run"), "dataset kim/pets")
-	m1.expect(t, 0, say("node leave"), "has left")
+	m1.expect(t, 0, say("machine leave --dry-run"), "dataset kim/pets")
+	m1.expect(t, 0, say("machine leave"), "has left")
 	if out := m4.must("storage"); strings.Contains(out, "dataset kim/pets") {
 		t.Errorf("the dataset has one copy after its machine has left:\n%s", out)
 	}
@@ -142,7 +142,7 @@ func TestALabsYear(t *testing.T) {
 
 	m5 := y.add(m4)
 	y.train(m2, m2, "last-of-m2")
-	m5.expect(t, 0, say("node remove m2"), "Removed m2")
+	m5.expect(t, 0, say("machine remove m2"), "Removed m2")
 	m2.exited()
 	y.verify(m5, "after a machine was removed")
 
@@ -151,7 +151,7 @@ func TestALabsYear(t *testing.T) {
 	m6.waitSafe() // the dataset too, whose original has left
 	y.waitVotes(m6, 3)
 	m3.kill()
-	if out, errs, code := m6.cvlab("node", "remove", "m3", "--it-is-off"); code != 0 || strings.Contains(errs, "Lost") {
+	if out, errs, code := m6.cvlab("machine", "remove", "m3", "--it-is-off"); code != 0 || strings.Contains(errs, "Lost") {
 		t.Fatalf("removing a dead machine: exit code %d\n%s%s", code, out, errs)
 	}
 	y.verify(m6, "after a sudden death")
@@ -195,9 +195,9 @@ func TestALabsYear(t *testing.T) {
 	m7 := y.add(nil)
 	m7.must("admin", "restore", backup, "--name", "m7")
 	m7.restart()
-	m7.expect(t, 0, say("project import %s", nas), "remove it with cvlab node remove")
+	m7.expect(t, 0, say("project import %s", nas), "remove it with cvlab machine remove")
 	for _, node := range say("m4 m5 m6") {
-		m7.expect(t, 0, say("node remove %s --it-is-off", node), "Lost with the machine", "last-of-m1")
+		m7.expect(t, 0, say("machine remove %s --it-is-off", node), "Lost with the machine", "last-of-m1")
 	}
 	m7.expect(t, 0, say("show last-of-m1"), "are lost")
 	m7.expect(t, 0, say("project import %s", nas), " 0 skipped")
@@ -209,7 +209,7 @@ func TestALabsYear(t *testing.T) {
 
 	// The restored files are as safe as any.
 	m8 := y.add(m7)
-	m7.expect(t, 0, say("node leave"), "has left")
+	m7.expect(t, 0, say("machine leave"), "has left")
 	y.verify(m8, "after the restored machine has left")
 }
 
@@ -232,10 +232,10 @@ func TestLeavingWithoutRoom(t *testing.T) {
 	y.train(goes, goes, "only-copy")
 	y.eventually(time.Minute, "the model to be listed", func() bool { return stays.atRisk("m2").NoRoom })
 	stays.expect(t, 0, say("storage"), "Would be lost with m2: files of 1 run", "No other machine has room")
-	stays.expect(t, 0, say("node remove m2 --dry-run"), "experiment 1 only-copy")
-	goes.expect(t, exitFailed, say("node leave"), "run 1 only-copy", "--accept-loss")
+	stays.expect(t, 0, say("machine remove m2 --dry-run"), "run 1 only-copy")
+	goes.expect(t, exitFailed, say("machine leave"), "run 1 only-copy", "--accept-loss")
 	stays.empty()
-	goes.expect(t, 0, say("node leave"), "has left", "Keep the machine's disk")
+	goes.expect(t, 0, say("machine leave"), "has left", "Keep the machine's disk")
 	goes.exited()
 	stays.expect(t, 0, say("storage m1"), "Would be lost with m1: files of 1 run")
 	y.verify(stays, "once there was room")
@@ -257,7 +257,7 @@ func TestLeavingMakesSecondCopies(t *testing.T) {
 	y.train(m2, m2, "original")
 	m1.waitSafe()
 	m3 := y.add(m1)
-	if _, errs, code := m2.cvlab("node", "leave"); code != 0 || strings.Contains(errs, "Keep") {
+	if _, errs, code := m2.cvlab("machine", "leave"); code != 0 || strings.Contains(errs, "Keep") {
 		t.Fatalf("leaving with room: exit code %d\n%s", code, errs)
 	}
 	if x := m1.atRisk("m1"); x.Summary != "" {
@@ -265,7 +265,7 @@ func TestLeavingMakesSecondCopies(t *testing.T) {
 	}
 
 	y.add(m1).leaveRoomForLogs()
-	m1.expect(t, 0, say("node remove %s", m3.Name), "Removed m3", "Keep the machine's disk", "files of 2 runs")
+	m1.expect(t, 0, say("machine remove %s", m3.Name), "Removed m3", "Keep the machine's disk", "files of 2 runs")
 }
 
 // The small machines each have room for one model, and take their copy for a third one.
@@ -282,6 +282,6 @@ func TestLeavingNoticesDisplacedCopies(t *testing.T) {
 		y.train(goes, goes, name)
 		stays.waitSafe()
 	}
-	goes.expect(t, 0, say("node leave"), "has left", "Keep the machine's disk")
+	goes.expect(t, 0, say("machine leave"), "has left", "Keep the machine's disk")
 	y.verify(stays, "after a machine has left")
 }

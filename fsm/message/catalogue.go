@@ -18,9 +18,6 @@ type Language string
 const (
 	English Language = "en"
 	Korean  Language = "ko"
-	// Stable is the English that programs get: JSON, piped output and stored text. It keeps the
-	// released text of the messages that English has reworded.
-	Stable Language = "stable"
 )
 
 // Each language has a directory with one file per area. A code starts with the name of its file:
@@ -28,11 +25,6 @@ const (
 //
 //go:embed en ko
 var files embed.FS
-
-// stableSource holds the templates in which Stable differs from English, by code.
-//
-//go:embed stable.json
-var stableSource []byte
 
 // Catalogue renders messages as text.
 type Catalogue struct {
@@ -48,14 +40,9 @@ var english = sync.OnceValue(func() *Catalogue { return read(English) })
 
 var korean = sync.OnceValue(func() *Catalogue { return read(Korean) })
 
-var stable = sync.OnceValue(readStable)
-
 func (l Language) catalogue() *Catalogue {
-	switch l {
-	case Korean:
+	if l == Korean {
 		return korean()
-	case Stable:
-		return stable()
 	}
 	return english()
 }
@@ -92,9 +79,6 @@ func NewCatalogue(l Language, source map[string]string) *Catalogue {
 
 // Source returns the unparsed templates of a language, keyed by code.
 func Source(l Language) (map[string]string, error) {
-	if l == Stable {
-		return stableTemplates()
-	}
 	entries, err := files.ReadDir(string(l))
 	if err != nil {
 		return nil, fmt.Errorf("read catalogue: %w", err)
@@ -127,17 +111,6 @@ func areaSource(l Language, file string) (map[string]string, error) {
 	return byCode, nil
 }
 
-func stableTemplates() (map[string]string, error) {
-	all, err := Source(English)
-	if err != nil {
-		return nil, err
-	}
-	if err := json.Unmarshal(stableSource, &all); err != nil {
-		return nil, fmt.Errorf("read catalogue stable.json: %w", err)
-	}
-	return all, nil
-}
-
 // read returns a catalog that parses each area on first use. Parsing all of them would double the
 // time that a command takes to start.
 func read(l Language) *Catalogue {
@@ -155,19 +128,6 @@ func read(l Language) *Catalogue {
 			return area().lookup(code)
 		}
 		return nil, false
-	}}
-}
-
-// readStable returns the catalog of stable.json, which falls back to English.
-func readStable() *Catalogue {
-	var source map[string]string
-	_ = json.Unmarshal(stableSource, &source) // a test checks that the embedded file parses
-	released := NewCatalogue(Stable, source)
-	return &Catalogue{language: Stable, lookup: func(code string) (template, bool) {
-		if t, known := released.lookup(code); known {
-			return t, true
-		}
-		return english().lookup(code)
 	}}
 }
 

@@ -6,7 +6,7 @@ import (
 )
 
 func TestLookupAgreesWithSource(t *testing.T) {
-	for _, l := range []Language{English, Korean, Stable} {
+	for _, l := range []Language{English, Korean} {
 		source, err := Source(l)
 		if err != nil || len(source) == 0 {
 			t.Fatalf("%s has %d templates: %v", l, len(source), err)

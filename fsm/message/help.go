@@ -21,7 +21,7 @@ var help = sync.OnceValue(func() map[string]string {
 })
 
 // Help returns the manual section that explains a message or one nested in it, such as
-// "network#firewall", or "". The table is help.json.
+// "cluster#firewall", or "". The table is help.json.
 func (m Message) Help() string {
 	if place := help()[m.code]; place != "" {
 		return place

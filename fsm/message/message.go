@@ -97,8 +97,8 @@ func (m Message) IsZero() bool { return m == Message{} }
 // Code returns the message's code, or "" for plain text.
 func (m Message) Code() string { return m.code }
 
-// String returns the English text for programs. Use In for text that only people read.
-func (m Message) String() string { return m.In(Stable) }
+// String returns the English text.
+func (m Message) String() string { return m.In(English) }
 
 // coded is the JSON form of a message with a code.
 type coded struct {

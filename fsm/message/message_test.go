@@ -175,15 +175,11 @@ func catalogue(t *testing.T, l message.Language) map[string]string {
 	return all
 }
 
-// takesCode reports whether a function's first argument, the given literal, is a message's code.
-func takesCode(function ast.Expr, literal string) bool {
+// takesCode reports whether a function's first argument is a message's code.
+func takesCode(function ast.Expr) bool {
 	f, ok := function.(*ast.SelectorExpr)
 	if !ok {
 		return false
-	}
-	// Unlike other methods of that name, the command line's IO.Text takes AREA.NAME.
-	if f.Sel.Name == "Text" {
-		return strings.Contains(literal, ".")
 	}
 	of, named := f.X.(*ast.Ident)
 	return named && of.Name == "message" && (f.Sel.Name == "New" || f.Sel.Name == "Err")
@@ -220,7 +216,7 @@ func TestTheCatalogueIsWhatTheProgramSays(t *testing.T) {
 				return true
 			}
 			lit, literal := call.Args[0].(*ast.BasicLit)
-			if !literal || !takesCode(call.Fun, lit.Value) {
+			if !literal || !takesCode(call.Fun) {
 				return true
 			}
 			code, _ := strconv.Unquote(lit.Value)

@@ -9,30 +9,6 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-func TestProgramsGetTheReleasedText(t *testing.T) {
-	m := message.All([]message.Message{
-		message.New("plan.waits_for_ends", "experiments", []uint64{3, 4}),
-		message.New("state.held_by", "user", "experiment"),
-	})
-	if got, want := m.String(), "Waiting for experiments 3 and 4 to finish; Held by experiment"; got != want {
-		t.Errorf("String() = %q, want %q", got, want)
-	}
-	if got, want := m.In(message.English), "Waiting for runs 3 and 4 to finish; Held by experiment"; got != want {
-		t.Errorf("In(English) = %q, want %q", got, want)
-	}
-}
-
-func TestStableTextsMatchTheCatalogue(t *testing.T) {
-	en := catalogue(t, message.English)
-	for code, text := range catalogue(t, message.Stable) {
-		if en[code] == "" {
-			t.Errorf("%s is not in the catalog: remove it from stable.json", code)
-		} else if got, want := places(text), places(en[code]); !slices.Equal(got, want) {
-			t.Errorf("%s has the arguments %v in stable.json, want %v", code, got, want)
-		}
-	}
-}
-
 func TestOneWordForEachConcept(t *testing.T) {
 	retired := regexp.MustCompile(`(?i)\b(experiments?|jobs?|nodes?|devices?|unreachable|clone)\b|노드|장치|` +
 		`token create --user|cvlab (gpu list|media|ckpt ls)|--environment`)

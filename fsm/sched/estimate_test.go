@@ -197,7 +197,7 @@ func TestSmokeTestsDoNotPredictALongRunForLong(t *testing.T) {
 	w.now = w.now.Add(20 * time.Second)
 	start := *sched.Why(w.input(), waiting).Estimate
 	w.expectUnknown(start, "plan.unknown_overrun")
-	if got, want := start.Basis.String(), "experiment 4 runs far longer than expected, no estimate"; long != 4 || got != want {
+	if got, want := start.Basis.String(), "run 4 is taking far longer than expected, no estimate"; long != 4 || got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
@@ -287,7 +287,7 @@ func TestWhyNamesThePlannedMachineAndPosition(t *testing.T) {
 
 	x := sched.Why(w.input(), id)
 	w.expectIn(*x.Estimate, 56*time.Minute)
-	if want := "4 more free GPUs on gpu2, when experiment 2 finishes"; x.Start.String() != want || !strings.HasSuffix(x.Estimate.Basis.String(), "planned on gpu2") {
+	if want := "4 more free GPUs on gpu2, when run 2 finishes"; x.Start.String() != want || !strings.HasSuffix(x.Estimate.Basis.String(), "planned on gpu2") {
 		t.Errorf("got %q and %q, want %q", x.Start, x.Estimate.Basis, want)
 	}
 	if x.Line != 4 || w.state.View().Position(id) != 4 {

@@ -37,7 +37,7 @@ func TestWhyNamesEveryCard(t *testing.T) {
 		return got
 	}
 	want := []string{
-		"gpu1:0 held 1 in use by experiment 1",
+		"gpu1:0 held 1 in use by run 1",
 		"gpu1:1 foreign 0 in use by jun outside the queue, 4 GiB free",
 		"gpu1:2 free 0 free, but 3 are needed on one machine",
 		"gpu1:3 free 0 free, but 3 are needed on one machine",
@@ -51,7 +51,7 @@ func TestWhyNamesEveryCard(t *testing.T) {
 	w.card("gpu1-1", func(h *sched.GPUHealth) {
 		*h = sched.GPUHealth{UUID: h.UUID, State: sched.StateOK, MemoryTotal: 24 * gib}
 	})
-	if got := lines()[1]; got != "gpu1:1 free 0 assigned to this experiment" {
+	if got := lines()[1]; got != "gpu1:1 free 0 assigned to this run" {
 		t.Errorf("after jun has gone: %s", got)
 	}
 }
@@ -66,11 +66,11 @@ func TestFits(t *testing.T) {
 	}{
 		{name: "some of a sweep", spec: gpus(1), count: 24, want: "3 on gpu1 [2 3] gpu2 [0]: 21 would wait for others to finish"},
 		{name: "all", spec: gpus(2), count: 1, want: "1 on gpu1 [2 3]"},
-		{name: "none", spec: gpus(3), count: 2, want: "0 on: Needs 3 GPUs on one machine; gpu1 has the most free, 2 of 4 (1 in use by experiment 1; 1 in use by jun outside the queue)"},
+		{name: "none", spec: gpus(3), count: 2, want: "0 on: Needs 3 GPUs on one machine; gpu1 has the most free, 2 of 4 (1 in use by run 1; 1 in use by jun outside the queue)"},
 		{name: "a limit of its own", spec: fsm.Spec{Device: gpus(1).Device, MaxParallel: 1}, count: 3, want: "1 on gpu1 [2]: 2 would wait: sweep limit reached (max_parallel is 1)"},
 		{name: "behind others", spec: gpus(1), count: 2, first: func(w *world) { w.submit(gpus(1), 2) }, want: "1 on gpu2 [0]: 1 would wait for others to finish"},
 		{name: "before others", spec: fsm.Spec{Device: gpus(1).Device, Priority: fsm.High}, count: 2, first: func(w *world) { w.submit(gpus(1), 2) }, want: "2 on gpu1 [2 3]"},
-		{name: "after one that runs", spec: fsm.Spec{Device: gpus(1).Device, After: []uint64{1}}, count: 1, want: "0 on: Waiting for experiment 1 to complete"},
+		{name: "after one that runs", spec: fsm.Spec{Device: gpus(1).Device, After: []uint64{1}}, count: 1, want: "0 on: Waiting for run 1 to complete"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w := cluster(t)

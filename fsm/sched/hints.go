@@ -93,7 +93,7 @@ func (ex *explainer) directoryHints(n *need, e *fsm.Experiment, matches []match)
 		case len(having) == 0:
 			hints = append(hints, message.New("data.hint_copy", "path", d.path, "name", name, "experiment", e.ID, "choice", cmdline.ShellWord(name+"="+d.path)))
 		case len(having) == 1:
-			hints = append(hints, message.New("data.hint_add", "path", d.path, "name", name, "quoted", quoted+" --node "+having[0]))
+			hints = append(hints, message.New("data.hint_add", "path", d.path, "name", name, "quoted", quoted+" --machine "+having[0]))
 		default: // their data may differ, so the user's own machine decides
 			hints = append(hints, message.New("data.hint_add", "path", d.path, "name", name, "quoted", quoted))
 		}

@@ -158,8 +158,8 @@ func TestHowAvoidanceEnds(t *testing.T) {
 			w.addEnvironment(scenarioTree{Name: "new", On: "gpu1"})
 			*next = w.using(gpus(1), "new")
 		}, 1},
-		"node resume": {func(w *world, _ *fsm.Spec) { w.do(&fsm.Drain{Node: "gpu1"}) }, 1},
-		"a day":       {func(w *world, _ *fsm.Spec) { w.now = w.now.Add(24 * time.Hour) }, 1},
+		"machine resume": {func(w *world, _ *fsm.Spec) { w.do(&fsm.Drain{Node: "gpu1"}) }, 1},
+		"a day":          {func(w *world, _ *fsm.Spec) { w.now = w.now.Add(24 * time.Hour) }, 1},
 		"naming the GPU": {func(_ *world, next *fsm.Spec) {
 			next.Device.Node = "gpu1"
 			next.Device.Indexes = []int{0}

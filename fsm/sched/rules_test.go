@@ -104,7 +104,7 @@ func TestGangKeepsNoMoreThanItNeeds(t *testing.T) {
 func TestReasonOfUnknown(t *testing.T) {
 	w := newWorld(t)
 	w.join(gpuNode("gpu1", 1, "RTX", 24*gib))
-	if got := sched.Reason(w.input(), 7).String(); got != "Experiment 7 does not exist" {
+	if got := sched.Reason(w.input(), 7).String(); got != "Run 7 does not exist" {
 		t.Error(got)
 	}
 	want := sched.Explanation{Experiment: 7, Sentence: message.New("plan.experiment_not_found", "experiment", 7)}

@@ -179,6 +179,10 @@ func option(key string, read func(b *block, v *yamldoc.Value) error, asked func(
 	switch {
 	case key == "files":
 		o.Flag = "file"
+	case key == "nodes":
+		o.Flag = "machines"
+	case key == "environment":
+		o.Flag = "python"
 	case key == "datasets":
 		o.Flag = "dataset"
 	case slices.Contains([]string{"command", "script", "stdin", "exported", "active_environments", "environment_snapshots"}, key):

@@ -72,7 +72,7 @@ func TestChecksOfOtherMachines(t *testing.T) {
 
 func TestJudgeAccounts(t *testing.T) {
 	expectFindings(t, judgeAccounts(map[string][]string{"": {"a", "b"}}), "ok: the user who submitted them")
-	expectFindings(t, judgeAccounts(map[string][]string{"": {"a"}, "adm": {"b", "c"}}), "warning: on b, c run as adm, but those on other machines")
+	expectFindings(t, judgeAccounts(map[string][]string{"": {"a"}, "adm": {"b", "c"}}), "warning: on b, c use the account adm, but those on other machines")
 	expectFindings(t, judgeAccounts(map[string][]string{"adm": {"a"}, "root": {"b"}}), "warning: --account root", "warning: cvlab cluster accounts person")
 }
 

@@ -173,7 +173,7 @@ func judgeGPUs(r gpu.Reading, cards int, took time.Duration) Finding {
 		if took >= slowGPUs && r.Source != "simulated" {
 			f.Detail += fmt.Sprintf(" after %.1f s: the driver reinitializes them for each process", took.Seconds())
 			f.Fix = "enable persistence mode: sudo systemctl enable --now nvidia-persistenced (or, until the next reboot, sudo nvidia-smi -pm 1). " +
-				"On Ubuntu, that service passes --no-persistence-mode; see cvlab help gpus for the override"
+				"On Ubuntu, that service passes --no-persistence-mode; see cvlab help runs#gpus for the override"
 		}
 	}
 	return f

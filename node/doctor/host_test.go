@@ -56,5 +56,5 @@ func TestWhichGPUsAreTested(t *testing.T) {
 	}
 	gpus[6].State = gpu.Bad
 	expectFindings(t, h.testGPUs(ctx, gpus),
-		"failed: GPU 7 (GPU-5678) sees the devices [1234]", "ok: GPU 0, 1, 2, 3 as nobody", "skipped: GPU 4, 5, because", "warning: GPU 8, 9, because")
+		"failed: GPU 7 (GPU-5678) sees the GPUs [1234]", "ok: GPU 0, 1, 2, 3 as nobody", "skipped: GPU 4, 5, because", "warning: GPU 8, 9, because")
 }

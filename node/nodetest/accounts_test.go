@@ -383,7 +383,7 @@ func TestAnOrdinaryUsersNode(t *testing.T) {
 	}
 	awaitNoScratch(t, m)
 	s, err := eve.Cluster(t.Context())
-	if err != nil || !strings.Contains(s.Accounts.Sentence, "all experiments on this machine run as") {
+	if err != nil || !strings.Contains(s.Accounts.Sentence, "all runs on this machine use the") {
 		t.Errorf("the cluster says %q, %v", s.Accounts.Sentence, err)
 	}
 }

@@ -267,7 +267,7 @@ func (c calls) projects(x *client.Client) {
 	project, err = x.ProjectDefaults(ctx, oddProject)
 	c.check("ProjectDefaults", project, err, project.Name == oddProject && project.Experiments == 0)
 	_, err = x.Project(ctx, oddProject+"/experiments") // must not reach the route of that name
-	c.refused("Project", err, "has no experiments")
+	c.refused("Project", err, "has no runs")
 	projects, err := x.Projects(ctx)
 	c.check("Projects", projects, err, len(projects.Projects) == 1)
 	readers, err := x.PatchReaders(ctx, api.ReadersPatch{Project: oddProject, Add: []string{"boss"}})

@@ -291,7 +291,7 @@ func TestDatasetsArePrivateUntilShared(t *testing.T) {
 
 	// No run of ana's could read the files of a machine that runs nothing.
 	_, err = ana.tryAdd(api.DatasetRequest{Name: "stored", Path: dir, Node: "m2"})
-	ana.wantRefusal(err, http.StatusForbidden, "runs no experiments")
+	ana.wantRefusal(err, http.StatusForbidden, "accepts no runs")
 	_, err = admin.tryAdd(api.DatasetRequest{Name: "stored", Path: dir, Node: "m2", Lab: true})
 	if admin.must(err); !ana.get("stored").Lab {
 		t.Error("the dataset was not shared")

@@ -50,7 +50,7 @@ func TestTheKitIsTriedWithoutRoot(t *testing.T) {
 		{"a person's", "ana", fsm.AccountOfPerson, 2, "git 30001 \nimport 30001 hello\n"},
 		{"an unknown owner's", "30777", fsm.AccountOfPerson, 1, "git 30777 \nimport 30777 \n"},
 		{"root's", "root", fsm.AccountOfPerson, 1, "git 65534 \nimport 65534 \n"},
-		{"where experiments run as root", "ana", fsm.AccountOfNode, 1, "git 0 secret\nimport 0 secret\n"},
+		{"where runs use the root account", "ana", fsm.AccountOfNode, 1, "git 0 secret\nimport 0 secret\n"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			kit := openDir(t)

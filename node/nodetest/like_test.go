@@ -76,7 +76,7 @@ func TestAShellLikeAnEarlierRun(t *testing.T) {
 			cat notes.txt; date -r out/best.pt +%F; eval "$CVLAB_ORIGINAL_COMMAND"
 			echo overwritten > "$(cat out/path)"; echo "copy: $(cat out/best.pt)"; echo more >> out/args`)
 		wantLines(t, output, fmt.Sprintf("on %s in %s/code, fast, cat, lr: 0.01", machine, run.WorkDir), "changed", "2020-02-03",
-			"resumed with lr 0.01", "copy: overwritten", fmt.Sprintf("cvlab: this shell has a copy of the files of experiment %d, attempt 1", run.ID))
+			"resumed with lr 0.01", "copy: overwritten", fmt.Sprintf("cvlab: this shell has a copy of the files of run %d, attempt 1", run.ID))
 		if got := ana.file(run.ID, "code/out/best.pt"); got != "weights\n" {
 			t.Errorf("after a shell on %s, the original's checkpoint is %q", machine, got)
 		}
@@ -115,7 +115,7 @@ func TestAShellLikeAnotherUsersRunHasNoFiles(t *testing.T) {
 	run := ana.run(api.AddRequest{Command: []string{"sh", "train.sh"}, Code: ship(t, ana.Client, "", map[string]string{"train.sh": "echo x > private"})})
 	const look = `echo "sees $(echo *) [$CVLAB_ORIGINAL_COMMAND]"`
 	_, output := bob.like(run.ID, "", look)
-	wantLines(t, output, "sees train.sh []", "warning: the files of experiment 1 are copied only for its owner, ana")
+	wantLines(t, output, "sees train.sh []", "warning: the files of run 1 are copied only for its owner, ana")
 
 	shell, output := ana.like(run.ID, "", look)
 	wantLines(t, output, "sees private train.sh [sh train.sh]")

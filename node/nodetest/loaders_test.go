@@ -42,7 +42,8 @@ for batch in torch.utils.data.DataLoader(Images()): print("step", flush=True)
 			until(t, fmt.Sprint("the advice at a utilization of ", utilization), func(ctx context.Context) bool {
 				why, err1 := m.Client().Why(ctx, id)
 				d, err2 := m.Client().Get(ctx, id)
-				return err1 == nil && err2 == nil && want(why.LoaderWait) && want(d.LoaderWait) && d.Progress == nil
+				explained := why.Conditions.Has(api.ConditionLoaderWait)
+				return err1 == nil && err2 == nil && explained == (d.LoaderWait != nil) && want(d.LoaderWait) && d.Progress == nil
 			})
 		}
 	}

@@ -119,7 +119,7 @@ func TestVictimOfAFullDiskIsRequeued(t *testing.T) {
 	wantEnd(t, l.firstEnded(careless), fsm.ClassDiskFull, "this run wrote")
 
 	l.open(victim, "save1")
-	wantEnd(t, l.firstEnded(victim), fsm.ClassNeighbor, fmt.Sprintf("disk was full: experiment %d of bob", careless))
+	wantEnd(t, l.firstEnded(victim), fsm.ClassNeighbor, fmt.Sprintf("disk was full: run %d of bob", careless))
 	// A removal would free nothing while the archive is hashing the file.
 	if err := os.Truncate(filepath.Join(l.DataDir(), "runs", fmt.Sprint(careless), "1", "cache"), 0); err != nil {
 		t.Fatal(err)

@@ -169,7 +169,7 @@ m = mmap.mmap(f.fileno(), 0); m.write(take(%[3]d)); wait("end")`, shm, name, mib
 		l.open(innocent, "map1")
 		l.complete(innocent)
 		l.open(victim, "map1")
-		l.wantFirstEnd(victim, fsm.ClassNeighbor, fmt.Sprintf("/dev/shm was full: experiment %d of bob", careless))
+		l.wantFirstEnd(victim, fsm.ClassNeighbor, fmt.Sprintf("/dev/shm was full: run %d of bob", careless))
 		if err := os.RemoveAll(filepath.Join(shm, "cache")); err != nil {
 			t.Fatal(err)
 		}

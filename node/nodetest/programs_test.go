@@ -208,8 +208,8 @@ func programsContinue(t *testing.T, python string) {
 	t.Run("an exit without training", func(t *testing.T) {
 		t.Parallel()
 		d := lab.in(t).want(continuation{"named.py", "", `without training`, api.Restarted, "1 2 3", 3}, "")
-		if !strings.Contains(d.Warning, "unverified") {
-			t.Errorf("the warning is %q", d.Warning)
+		if !strings.Contains(d.Conditions.Find(api.ConditionWarning).Message, "unverified") {
+			t.Errorf("the warning is %q", d.Conditions.Find(api.ConditionWarning).Message)
 		}
 	})
 	t.Run("a path, and a forgotten best score", func(t *testing.T) {

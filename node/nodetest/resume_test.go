@@ -156,8 +156,8 @@ func TestResumeInPlace(t *testing.T) {
 			if got := origins(d); got != c.origins {
 				t.Errorf("the attempts started as %q, want %q", got, c.origins)
 			}
-			if !strings.Contains(d.Message+d.Warning, c.hint) {
-				t.Errorf("%q lacks the hint %q", d.Message+d.Warning, c.hint)
+			if !strings.Contains(d.Message+d.Conditions.Find(api.ConditionWarning).Message, c.hint) {
+				t.Errorf("%q lacks the hint %q", d.Message+d.Conditions.Find(api.ConditionWarning).Message, c.hint)
 			}
 			got := l.Output(id)
 			if first, rest, _ := strings.Cut(got, "\n"); c.note != "" {

@@ -43,7 +43,7 @@ func TestUrgentPreemptsOnlyLow(t *testing.T) {
 	l.wantAfter(l.complete(second)[0], first)
 
 	attempts := l.complete(low, fsm.ClassPreempted)
-	if got, want := attempts[0].Message.String(), fmt.Sprintf("Preempted by chul's experiment %d; checkpoint saved", urgent); got != want {
+	if got, want := attempts[0].Message.String(), fmt.Sprintf("Preempted by chul's run %d; checkpoint saved", urgent); got != want {
 		t.Errorf("it says %q, want %q", got, want)
 	}
 	if got := l.Output(low); got != "step 7\n" || attempts[1].Resumed == nil {

@@ -127,8 +127,8 @@ func TestScriptsEqualSeparateRuns(t *testing.T) {
 			d := l.WaitStatus(id, fsm.Completed)
 			why, err := l.Client().Why(t.Context(), id)
 			fixture.Must(t, err)
-			if (why.Warning == "") != (d.Warning == "") {
-				t.Errorf("why warns %q, but the run warns %q", why.Warning, d.Warning)
+			if (why.Conditions.Find(api.ConditionWarning).Message == "") != (d.Conditions.Find(api.ConditionWarning).Message == "") {
+				t.Errorf("why warns %q, but the run warns %q", why.Conditions.Find(api.ConditionWarning).Message, d.Conditions.Find(api.ConditionWarning).Message)
 			}
 			got, notes := l.means(together)
 			want, _ := l.means(apart)
@@ -136,13 +136,13 @@ func TestScriptsEqualSeparateRuns(t *testing.T) {
 			case len(want) == 0:
 				t.Fatal("the separate runs have no table")
 			case slices.Equal(got, want):
-				if hasFailure := strings.Contains(fmt.Sprint(want), "failed"); hasFailure != (d.Warning != "") {
-					t.Errorf("%s\nwarns %q about %q", s.text, d.Warning, want)
+				if hasFailure := strings.Contains(fmt.Sprint(want), "failed"); hasFailure != (d.Conditions.Find(api.ConditionWarning).Message != "") {
+					t.Errorf("%s\nwarns %q about %q", s.text, d.Conditions.Find(api.ConditionWarning).Message, want)
 				}
-			case s.excuse != "" && d.Warning != "" && (strings.Contains(notes, s.excuse) || strings.Contains(notes, "cut off")):
+			case s.excuse != "" && d.Conditions.Find(api.ConditionWarning).Message != "" && (strings.Contains(notes, s.excuse) || strings.Contains(notes, "cut off")):
 				t.Log("the table says why it differs:", s.excuse)
 			default:
-				t.Errorf("%s\ngives\n%s\n%s\n%s\nwant\n%s", s.text, strings.Join(got, "\n"), notes, d.Warning, strings.Join(want, "\n"))
+				t.Errorf("%s\ngives\n%s\n%s\n%s\nwant\n%s", s.text, strings.Join(got, "\n"), notes, d.Conditions.Find(api.ConditionWarning).Message, strings.Join(want, "\n"))
 			}
 		})
 	}

@@ -304,7 +304,7 @@ func TestAReadyPartWhoseRecordIsGone(t *testing.T) {
 		l.stop()
 		l.machine.change(func() { delete(l.machine.records, token.String()) })
 		l.start()
-		l.wantEnd(token, fsm.ClassSupervisorLost, "records missing on the node")
+		l.wantEnd(token, fsm.ClassSupervisorLost, "records missing on the machine")
 	})
 }
 

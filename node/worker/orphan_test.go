@@ -74,7 +74,7 @@ func TestForgottenEndIsAdopted(t *testing.T) {
 func TestOrphanIsFrozenUntilAPersonDecides(t *testing.T) {
 	for name, give := range map[string]func(l *lab){
 		"its experiment is not known": func(*lab) {},
-		"its experiment runs elsewhere": func(l *lab) {
+		"its run runs elsewhere": func(l *lab) {
 			l.member.must(&fsm.Submit{Spec: command()})
 			l.member.must(&fsm.Assign{Experiment: 1, Node: elsewhere})
 		},

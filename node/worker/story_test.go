@@ -157,7 +157,7 @@ func TestRestartBetweenAnyTwoSteps(t *testing.T) {
 			l.stop()
 			l.machine.change(func() { delete(l.machine.records, o.Attempt.Token.String()) })
 			l.start()
-			l.wantEnd(o.Attempt.Token, fsm.ClassSupervisorLost, "records missing on the node")
+			l.wantEnd(o.Attempt.Token, fsm.ClassSupervisorLost, "records missing on the machine")
 			l.wantLaunches(o.Attempt.Token, 1)
 		})
 	})

@@ -16,8 +16,6 @@ const (
 	CauseAmbiguousFile                      // a pattern matches several files
 	CauseCheckpointDeleted                  // the file was deleted as a surplus checkpoint
 	CauseFilesNotCopied                     // a listing is empty because the only copy is offline
-	CauseSettingsFilled                     // the warning repeats Added.Filled for older clients
-	CauseOutOfContact                       // the machine of a running experiment has stopped reporting
 	CauseCertificate                        // the certificate of a machine is unusable, has expired or expires soon
 )
 
@@ -27,10 +25,6 @@ var causes = message.Causes[Cause]{
 	"pick.ambiguous":               CauseAmbiguousFile,
 	"files.checkpoint_deleted":     CauseCheckpointDeleted,
 	"api.files_not_copied":         CauseFilesNotCopied,
-	"kit.filled":                   CauseSettingsFilled,
-	"api.machine_silent":           CauseOutOfContact,
-	"api.machine_silent_lease":     CauseOutOfContact,
-	"api.frozen_presumed":          CauseOutOfContact,
 	"cluster.certificate_unusable": CauseCertificate,
 	"cluster.certificate_ends":     CauseCertificate,
 	"doctor.certificate_expired":   CauseCertificate,

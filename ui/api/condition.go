@@ -1,11 +1,9 @@
 package api
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
-	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
@@ -30,10 +28,10 @@ const (
 	ConditionUnreachable ConditionType = "unreachable" // its machine has stopped reporting
 	ConditionFrozen      ConditionType = "frozen"      // its machine reports that it has frozen it
 	ConditionSharedGPU   ConditionType = "shared_gpu"  // a GPU is used by a process that does not hold it
-	ConditionRequeued    ConditionType = "requeued"    // see Experiment.Requeued
+	ConditionRequeued    ConditionType = "requeued"    // it is pending again, and not paused
 	ConditionPausing     ConditionType = "pausing"     // see Experiment.Pausing
-	ConditionWarning     ConditionType = "warning"     // see Experiment.Warning
-	ConditionOutage      ConditionType = "outage"      // see Outage
+	ConditionWarning     ConditionType = "warning"     // a command failed, or a training did not finish
+	ConditionOutage      ConditionType = "outage"      // its newest attempt, or the one before, was lost with its machine
 	ConditionRestart     ConditionType = "restart"     // its Restart is doubtful
 	ConditionStalled     ConditionType = "stalled"     // see Stall
 	ConditionSlow        ConditionType = "slow"        // see Slowdown
@@ -64,7 +62,7 @@ func (c Condition) Text(now time.Time) string {
 	if m.String() != c.Message { // the node has another catalog
 		return c.Message
 	}
-	return message.Stable.WithClock(func(at time.Time) string { return ClockText(at, now) }).Text(m)
+	return message.English.WithClock(func(at time.Time) string { return ClockText(at, now) }).Text(m)
 }
 
 // Conditions lists the conditions of a run in reading order.
@@ -97,60 +95,11 @@ func (list Conditions) Worst() Condition {
 	return slices.MaxFunc(list, func(a, b Condition) int { return rank(a) - rank(b) })
 }
 
-// ListConditions returns e.Conditions or, if the node is too old to send them, those that the other
-// fields describe.
-func (e *Experiment) ListConditions() Conditions {
-	if e.Conditions != nil {
-		return e.Conditions
+// Requeue returns the condition that says why a pending run is in the queue again, or the zero
+// Condition. That is an outage until the next attempt starts.
+func (list Conditions) Requeue() Condition {
+	if c := list.Find(ConditionRequeued, ConditionOutage); c.Severity == SeverityWarning {
+		return c
 	}
-	x := Explanation{ID: e.ID, Requeued: e.Requeued, Pausing: e.Pausing, Warning: e.Warning, Outage: e.Outage, LoaderWait: e.LoaderWait}
-	if e.Status != fsm.Running {
-		return x.ListConditions()
-	}
-	if e.Progress != nil {
-		x.Stall = e.Progress.Stall
-		x.Slow = e.Progress.Slow
-	}
-	list := x.ListConditions()
-	if e.Codes.Cause("reason") == CauseOutOfContact {
-		list = slices.Insert(list, 0, Condition{Type: ConditionUnreachable, Severity: SeverityError, Message: e.Reason})
-	}
-	return list
-}
-
-// ListConditions returns x.Conditions or, if the node is too old to send them, those that the other
-// fields describe. A new type of condition needs no change here.
-func (x *Explanation) ListConditions() Conditions {
-	if x.Conditions != nil {
-		return x.Conditions
-	}
-	var list Conditions
-	add := func(t ConditionType, severity Severity, text string) {
-		if text != "" {
-			list = append(list, Condition{Type: t, Severity: severity, Message: text})
-		}
-	}
-	if x.Status != fsm.Pending {
-		add(ConditionDiagnosis, SeverityError, cmp.Or(x.Hints...))
-	}
-	if !x.Outage.Ongoing() {
-		add(ConditionRequeued, SeverityWarning, x.Requeued)
-	}
-	if x.Pausing != nil {
-		add(ConditionPausing, SeverityInfo, x.Pausing.Reason)
-	}
-	add(ConditionWarning, SeverityWarning, x.Warning)
-	if x.Outage != nil {
-		list = append(list, x.Outage.Condition())
-	}
-	if x.Stall != nil {
-		list = append(list, x.Stall.Condition(x.ID))
-	}
-	if x.Slow != nil {
-		add(ConditionSlow, SeverityWarning, x.Slow.Sentence)
-	}
-	if x.LoaderWait != nil {
-		add(ConditionLoaderWait, SeverityWarning, x.LoaderWait.Sentence)
-	}
-	return list
+	return Condition{}
 }

@@ -4,13 +4,16 @@ import (
 	"encoding/json"
 	"testing"
 	"time"
+
+	"github.com/deveronica/cvlab/fsm/message"
 )
 
 func TestConditionUsesTheTimeZoneOfTheReader(t *testing.T) {
 	lost := time.Date(2026, 3, 1, 2, 44, 30, 0, time.UTC)
 	resumed := lost.Add(6 * time.Minute)
-	outage := Outage{Node: "gpu2", OfflineAt: &lost, State: Resumed, Nodes: []string{"gpu3"}, RestartedAt: &resumed}
-	data, err := json.Marshal(outage.Condition())
+	offline := message.New("condition.outage_at", "node", "gpu2", "time", message.Time(lost))
+	text := message.New("condition.outage_resumed", "outage", offline, "nodes", []string{"gpu3"}, "time", message.Time(resumed))
+	data, err := json.Marshal(NewCondition(ConditionOutage, SeverityInfo, text, message.Message{}))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -55,13 +55,6 @@ func notBefore(at, now time.Time) time.Time {
 // Known reports whether the estimate has a time. A nil Estimate has none.
 func (e *Estimate) Known() bool { return e != nil && !e.Overrun }
 
-func (e *Estimate) at(now time.Time) time.Time {
-	if e.At.IsZero() { // from an older node
-		return now.Add(time.Duration(e.Seconds * float64(time.Second)))
-	}
-	return e.At
-}
-
 // unknownText formats an estimate that has no time.
 func (e *Estimate) unknownText() string {
 	if e == nil {
@@ -75,7 +68,7 @@ func (e *Estimate) Text(now time.Time) string {
 	if !e.Known() {
 		return e.unknownText()
 	}
-	at := e.at(now)
+	at := e.At
 	if !at.After(now) {
 		if e.Latest != nil && e.Latest.Sub(now) >= time.Minute {
 			return fmt.Sprintf("%s (by %s)", anyMoment, DeadlineText(*e.Latest, now))
@@ -101,7 +94,7 @@ func (e *Estimate) ShortText(now time.Time) string {
 	if !e.Known() {
 		return e.unknownText()
 	}
-	return ForecastText(e.at(now), now)
+	return ForecastText(e.At, now)
 }
 
 // LeftText formats the time until an estimate as "<1m", "19m", "1h32m" or "2d03h". It accepts a nil
@@ -110,7 +103,7 @@ func (e *Estimate) LeftText(now time.Time) string {
 	if !e.Known() {
 		return e.unknownText()
 	}
-	left := e.at(now).Sub(now)
+	left := e.At.Sub(now)
 	switch minutes := int(left.Round(time.Minute).Minutes()); {
 	case left < time.Minute:
 		return "<1m"
@@ -210,24 +203,6 @@ func (x *Explanation) Subtitle() string {
 	return ""
 }
 
-// Details returns some of the sentences that Headline omits. Subtitle and ListConditions have all.
-func (x *Explanation) Details() []string {
-	var lines []string
-	if x.Summary != "" || x.Paused != nil {
-		lines = append(lines, x.Sentence)
-	}
-	if x.Requeued != "" {
-		lines = append(lines, x.Requeued)
-	}
-	if x.Pausing != nil {
-		lines = append(lines, x.Pausing.Reason)
-	}
-	if x.Warning != "" {
-		lines = append(lines, x.Warning)
-	}
-	return lines
-}
-
 // LineText formats a position in the queue as "2nd in line".
 func LineText(position int) string { return ordinal(position) + " in line" }
 
@@ -245,7 +220,7 @@ func (k *Kept) Text(now time.Time) string {
 		if k.Until != nil && k.Until.After(now) {
 			until = "about " + ClockText(*k.Until, now)
 		}
-		return fmt.Sprintf("reserved for experiment %d of %s until %s", k.Experiment, k.User, until)
+		return fmt.Sprintf("reserved for run %d of %s until %s", k.Experiment, k.User, until)
 	}
 	text := "reserved for " + cmp.Or(k.User, "maintenance")
 	if k.From != nil && k.From.After(now) {

@@ -39,12 +39,11 @@ type User struct {
 	Removed    bool `json:"removed,omitempty"`
 	// Issuer and Subject identify their account at the identity provider. SignsInAs and Blocked are
 	// as in RolePatch. Only administrators receive these four.
-	Issuer    string `json:"issuer,omitempty"`
-	Subject   string `json:"subject,omitempty"`
-	SignsInAs string `json:"signs_in_as,omitempty"`
-	Blocked   bool   `json:"blocked,omitempty"`
-	// Status is empty in responses of older releases.
-	Status UserStatus `json:"status,omitempty"`
+	Issuer    string     `json:"issuer,omitempty"`
+	Subject   string     `json:"subject,omitempty"`
+	SignsInAs string     `json:"signs_in_as,omitempty"`
+	Blocked   bool       `json:"blocked,omitempty"`
+	Status    UserStatus `json:"status,omitempty"`
 	// AssignedRole is Role, or else the role of the user's invitation, admission rule or most
 	// recently expired token. It is empty if unknown.
 	AssignedRole fsm.Role `json:"assigned_role,omitempty"`
@@ -196,7 +195,7 @@ type NewToken struct {
 	Token   string     `json:"token"`
 	ID      string     `json:"id"`
 	Expires *time.Time `json:"expires"`
-	// Role is set in the response to an OwnTokenRequest. Older nodes omit it, and ignore the request.
+	// Role is set in the response to an OwnTokenRequest.
 	Role fsm.Role `json:"role,omitempty"`
 	// Login is the command that signs a person in on their own computer. It asks for the token.
 	Login string `json:"login,omitempty"`

@@ -40,14 +40,14 @@ ended>2026-12-19, started>=2026-12-19T14:30, created>-7d compare times: dates, a
 
 // QueueQuery selects experiments for a list; the zero value lists all, newest first.
 type QueueQuery struct {
-	// IDs restricts the list to these experiments. Older nodes reject it.
+	// IDs restricts the list to these experiments.
 	IDs     []uint64
 	Status  []fsm.Status
 	Project string
 	User    string
 	Node    string // name or ID
 	Sweep   uint64
-	// Name selects the experiments with exactly this name. Older nodes reject it.
+	// Name selects the experiments with exactly this name.
 	Name string
 	// Text holds search terms that must all match; see SearchHelp.
 	Text string
@@ -209,18 +209,8 @@ type Explanation struct {
 	// Conditions is as in Experiment, but it may have a diagnosis, and it omits what concerns
 	// Sentence: the restart, the state of the machine, a shared GPU, and a warning about the exit.
 	Conditions Conditions `json:"conditions,omitempty"`
-	// Outage, Paused, Pausing and Requeued are as in Experiment.
-	Outage   *Outage `json:"outage,omitempty"`
-	Paused   *Pause  `json:"paused,omitempty"`
-	Pausing  *Pause  `json:"pausing,omitempty"`
-	Requeued string  `json:"requeued,omitempty"`
-	// Warning is that of the Experiment, unless Sentence contains it.
-	Warning string `json:"warning,omitempty"`
-	// Stall and Slow are as in Progress.
-	Stall *Stall    `json:"stall,omitempty"`
-	Slow  *Slowdown `json:"slow,omitempty"`
-	// LoaderWait is as in Experiment.
-	LoaderWait *LoaderWait `json:"loader_wait,omitempty"`
+	// Paused is as in Experiment.
+	Paused *Pause `json:"paused,omitempty"`
 	// Activity describes the current GPU utilization, CPU use and pace of a running experiment.
 	Activity string `json:"activity,omitempty"`
 	// HasStacks reports that the stacks route shows where the run stalled: it is stalled now, or

@@ -106,7 +106,7 @@ const (
 	HandoverDone    = "done"
 	// HandoverStuck means that no other machine takes the rest. The machine keeps trying.
 	HandoverStuck = "stuck"
-	// HandoverUnavailable means that the machine is offline, or runs an older release.
+	// HandoverUnavailable means that the machine is offline.
 	HandoverUnavailable = "unavailable"
 )
 

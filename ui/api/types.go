@@ -40,9 +40,6 @@ type Experiment struct {
 	Pausing *Pause `json:"pausing"`
 	// Pauses is the number of its attempts that ended with a pause.
 	Pauses int `json:"pauses"`
-	// Requeued explains why a pending experiment that is not paused is in the queue again, such as
-	// "Requeued: gpu-2 went offline". It is empty otherwise.
-	Requeued string `json:"requeued"`
 	// Sweep is the number of the first experiment of its submission; null when it was submitted alone.
 	Sweep  *uint64 `json:"sweep"`
 	Params Params  `json:"params"`
@@ -78,9 +75,6 @@ type Experiment struct {
 	TrainingCount int `json:"training_count,omitempty"`
 	// ErrorLine is the line of output that says best why it failed; empty when it did not fail, or said nothing.
 	ErrorLine string `json:"error_line"`
-	// Warning is set if it completed although its output shows a failed command. It quotes the line.
-	// With any status, it also names the trainings that did not finish.
-	Warning string `json:"warning,omitempty"`
 	// ExitCode is that of the newest attempt, 128+n for signal n; null while there is none.
 	ExitCode   *int       `json:"exit_code"`
 	Class      fsm.Class  `json:"class"`
@@ -112,17 +106,12 @@ type Experiment struct {
 	Codes Codes  `json:"codes,omitzero"`
 	// Restart is nil unless its newest attempt follows one that had work to continue.
 	Restart *Restart `json:"restart,omitempty"`
-	// Outage is nil unless its newest attempt, or the one before, was lost with its machine.
-	Outage *Outage `json:"outage,omitempty"`
-	// Conditions lists what there is to know about it beyond its status. Older nodes omit it, so Go
-	// programs should call ListConditions.
+	// Conditions lists what there is to know about it beyond its status.
 	Conditions Conditions `json:"conditions,omitempty"`
 }
 
 // Stalled reports whether the experiment is running without making progress.
-func (e *Experiment) Stalled() bool {
-	return e.Status == fsm.Running && e.Progress != nil && e.Progress.Stall != nil
-}
+func (e *Experiment) Stalled() bool { return e.Conditions.Has(ConditionStalled) }
 
 // Progress is how far a run is; Fraction is between 0 and 1.
 type Progress struct {

@@ -149,6 +149,9 @@ func (t tools) submit(ctx context.Context, in submitInput) (string, error) {
 		}
 		l.line("added to the queue: %s", summary(e))
 	}
+	if len(added.Filled) > 0 {
+		l.line("warning: %s", clean(message.New("kit.filled", "settings", added.Filled).String()))
+	}
 	for _, w := range added.Warnings {
 		l.line("warning: %s %s", clean(w.Message), clean(w.Hint))
 	}

@@ -41,7 +41,7 @@ func (t tools) lab(ctx context.Context, _ nothing) (string, error) {
 			l.line("%d experiments are %s", n, s)
 		}
 	}
-	if free, err := t.client.Availability(ctx); err == nil { // an older node lacks the route
+	if free, err := t.client.Availability(ctx); err == nil { // the rest is useful without it
 		l.unless(free.Text(time.Now().UTC()), "Available to a new experiment on one machine (UTC): %s")
 	}
 	for _, d := range devices {
@@ -149,7 +149,7 @@ func summary(e api.Experiment) string {
 		parts = append(parts, clean(e.Paused.Reason))
 	}
 	why := cmp.Or(e.Reason, e.ErrorLine, e.Message)
-	for _, c := range e.ListConditions() {
+	for _, c := range e.Conditions {
 		if c.Message != why {
 			parts = append(parts, describe(c, now))
 		}
@@ -285,7 +285,7 @@ func explain(w api.Explanation, now time.Time) string {
 	var l list
 	l.line("%s", clean(w.Headline(now)))
 	l.unless(w.Subtitle(), "%s")
-	conditions := w.ListConditions()
+	conditions := w.Conditions
 	for _, c := range conditions.Without(api.ConditionDiagnosis) { // it is among the hints
 		l.line("%s", describe(c, now))
 	}

@@ -139,7 +139,7 @@ func TestKeptGPUsAreNotFree(t *testing.T) {
 
 	// The end of the long experiment gives its GPUs to the gang, so the small one must not be told that it would start then.
 	why := eval[api.Explanation](x, fmt.Sprintf(`fetch("/api/queue/%d/why").then((r) => r.json())`, small))
-	if !strings.HasSuffix(why.Start, fmt.Sprintf("when experiment %d finishes", gang)) || why.Estimate == nil || why.Estimate.Seconds < 5.9*3600 {
+	if !strings.HasSuffix(why.Start, fmt.Sprintf("when run %d finishes", gang)) || why.Estimate == nil || why.Estimate.Seconds < 5.9*3600 {
 		t.Errorf("it starts with %q, in %+v", why.Start, why.Estimate)
 	}
 	l.finish(long, fsm.ClassCompleted, 0, "")

@@ -118,7 +118,7 @@ func TestOfflineMachineLeavesNoStaleFigures(t *testing.T) {
 	x.read("Offline", ".table .badge")
 
 	l.finish(id, fsm.ClassNodeLost, 0, "")
-	x.read("Requeued: gpu-2 went offline", ".table")
+	x.read("gpu-2 went offline", ".table")
 	x.pictures("requeued")
 	x.walk("/runs/1")
 	x.read("gpu-2 went offline", "#run-outage")

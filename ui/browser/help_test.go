@@ -2,7 +2,6 @@ package browser
 
 import (
 	"context"
-	"fmt"
 	"testing"
 
 	"github.com/chromedp/cdproto/cdp"
@@ -49,20 +48,6 @@ func TestHelp(t *testing.T) {
 	x.read("Page not found")
 }
 
-func TestHelpRedirectsFormerPlaces(t *testing.T) {
-	x := newLab(t).open("/help")
-	for _, c := range []struct{ former, topic, heading string }{
-		{"network#firewall", "cluster", "firewall"},
-		{"stalls", "troubleshooting", "stalled-runs"},
-		{"cluster#back-up-and-restore", "storage", "back-up-and-restore"},
-		{"figures#latency", "guarantees", "benchmarks-and-contributor-pages"},
-	} {
-		x.goTo("/help/" + c.former)
-		x.until(fmt.Sprintf(`location.pathname + location.hash === "/help/%s#%s"`, c.topic, c.heading))
-		x.until(fmt.Sprintf(`document.getElementById(%q)?.getBoundingClientRect().top < innerHeight`, c.heading))
-	}
-}
-
 // A user who cannot sign in can read how to do so.
 func TestHelpWithoutSignIn(t *testing.T) {
 	l := newLab(t)
@@ -72,7 +57,7 @@ func TestHelpWithoutSignIn(t *testing.T) {
 		_, err := chromedp.Call(ctx, network.ClearBrowserCookies, cdp.Empty{})
 		return err
 	})
-	x.goTo("/help/network")
+	x.goTo("/help/cluster#network")
 	x.read("8001/tcp", "article")
 	x.read("Sign in", ".banner")
 	x.picture("help-signed-out")

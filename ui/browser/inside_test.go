@@ -38,12 +38,12 @@ func TestRunShowsItsResourcesAndEnds(t *testing.T) {
 	x.accessible()
 
 	l.apply("machinery", &fsm.Finish{
-		Token: token, Node: node, Class: fsm.ClassNeighbor, ExitCode: new(1), Message: message.Plain("experiment 7 of ben filled /dev/shm"),
+		Token: token, Node: node, Class: fsm.ClassNeighbor, ExitCode: new(1), Message: message.Plain("run 7 of ben filled /dev/shm"),
 		Usage: &fsm.ResourceUsage{CPUTime: 90_000, PeakMilliCPUs: 95_000, PeakMemory: 71 * gib, ShareMemory: 60 * gib},
 	})
 	x.click(".tabs a", "Overview")
 	x.read("Interrupted by another run", ".timeline")
-	x.read("experiment 7 of ben filled /dev/shm", ".timeline")
+	x.read("run 7 of ben filled /dev/shm", ".timeline")
 	x.click(".tabs a", "System")
 	x.until(`/Peak\s+Share\s+CPU cores\s+95\s+–\s+Memory\s+71 GiB/.test(document.querySelector(".pane .resources")?.innerText)`)
 	x.read("CPU time 1m 30s", ".resources")

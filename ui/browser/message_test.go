@@ -31,18 +31,6 @@ func TestPagesRenderMessagesLikeTheBinary(t *testing.T) {
 	}
 }
 
-// A response keeps its released text, which the web UI shows in the catalog's wording.
-func TestPagesRewordResponses(t *testing.T) {
-	x := newLab(t).open("/")
-	x.allow("404")
-	x.module("wording", `export { said } from "./i18n/i18n";`)
-	got := eval[string](x, `fetch("/api/queue/77").then((r) => r.json()).then((p) => (window.problem = p).detail)`)
-	if want := "experiment 77 does not exist"; got != want {
-		t.Errorf("the response says %q, want %q", got, want)
-	}
-	x.until(`wording.said(problem, "detail") === "run 77 does not exist"`)
-}
-
 // sampleMessages returns every message of a language with arguments of every kind.
 func sampleMessages(t *testing.T, l message.Language) []message.Message {
 	templates, err := message.Source(l)

@@ -11,7 +11,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-//go:embed aliases.json contents.json en ko pictures
+//go:embed contents.json en ko pictures
 var files embed.FS
 
 // Section is a part of the table of contents: its title in each language, and its pages in order.

@@ -105,7 +105,7 @@ func TestEveryPageHasATitle(t *testing.T) {
 	}
 }
 
-// Every link names an existing file and heading, not an alias, so that it also works on GitHub.
+// Every link names an existing file and heading, so that it also works on GitHub.
 func TestLinksLeadSomewhere(t *testing.T) {
 	for _, file := range pageFiles(t) {
 		for _, address := range links(parse(readPage(t, file))) {

@@ -35,8 +35,6 @@ type Page struct {
 	Title    string           `json:"title"`
 	Language message.Language `json:"language"`
 	Body     []Node           `json:"body"`
-	// Aliases maps former places to the places of this page. Only Manual sets it.
-	Aliases map[string]string `json:"aliases"`
 }
 
 // Node is a text node, or an element with its children.
@@ -67,10 +65,6 @@ func Manual(l message.Language) ([]Chapter, error) {
 	if err != nil {
 		return nil, err
 	}
-	former, err := readAliases()
-	if err != nil {
-		return nil, err
-	}
 	known := outlines{}
 	all := make([]Chapter, len(sections))
 	for i, s := range sections {
@@ -83,21 +77,16 @@ func Manual(l message.Language) ([]Chapter, error) {
 			if err != nil {
 				return nil, err
 			}
-			p.Aliases = former.into(topic)
 			all[i].Pages = append(all[i].Pages, p)
 		}
 	}
 	return all, nil
 }
 
-// Read returns one page, or one section for a place such as "cluster#firewall" or an alias of it.
+// Read returns one page, or one section for a place such as "cluster#firewall".
 // For an unknown topic, the error wraps fs.ErrNotExist.
 func Read(l message.Language, place string) (Page, error) {
-	former, err := readAliases()
-	if err != nil {
-		return Page{}, err
-	}
-	topic, heading, _ := strings.Cut(former.resolve(place), "#")
+	topic, heading, _ := strings.Cut(place, "#")
 	p, err := outlines{}.page(l, topic)
 	if err != nil || heading == "" {
 		return p, err

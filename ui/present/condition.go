@@ -17,13 +17,13 @@ type Live struct {
 	Diagnosis message.Message
 }
 
-// facts holds everything from which a run's conditions and the fields of the same names derive.
+// facts holds everything from which a run's conditions derive.
 type facts struct {
 	Live
 	id                uint64
 	paused, pausing   *api.Pause
 	requeued, warning message.Message
-	outage            *api.Outage
+	outage            api.Condition
 	restart           *api.Restart
 }
 
@@ -36,8 +36,8 @@ func (s *Presenter) facts(e *fsm.Experiment, live Live) facts {
 	return f
 }
 
-// conditions builds the list of a run's conditions. Piped output follows its order. It runs for
-// every row of a list, so it allocates nothing for a run without conditions.
+// conditions builds the list of a run's conditions. It runs for every row of a list, so it
+// allocates nothing for a run without conditions.
 func (f *facts) conditions() api.Conditions {
 	var list api.Conditions
 	add := func(t api.ConditionType, severity api.Severity, text message.Message) {
@@ -49,15 +49,15 @@ func (f *facts) conditions() api.Conditions {
 	if f.Alert.Type != "" {
 		list = append(list, f.Alert)
 	}
-	if !f.outage.Ongoing() { // the outage says more
+	if ongoing := f.outage.Severity == api.SeverityWarning; !ongoing { // the outage says more
 		add(api.ConditionRequeued, api.SeverityWarning, f.requeued)
 	}
 	if p := f.pausing; p != nil {
 		add(api.ConditionPausing, api.SeverityInfo, p.Codes.Of("reason", p.Reason))
 	}
 	add(api.ConditionWarning, api.SeverityWarning, f.warning)
-	if f.outage != nil {
-		list = append(list, f.outage.Condition())
+	if f.outage.Type != "" {
+		list = append(list, f.outage)
 	}
 	if r := f.restart; r != nil && r.Doubtful {
 		add(api.ConditionRestart, api.SeverityWarning, r.Codes.Of("sentence", r.Sentence))
@@ -80,15 +80,12 @@ func (s *Presenter) Conditions(e *fsm.Experiment) api.Conditions {
 	return f.conditions()
 }
 
-// SetConditions sets the conditions of x, which presents e, and the fields that repeat them.
+// SetConditions sets the conditions of x, which presents e, and the fields with their details.
 func (s *Presenter) SetConditions(x *api.Experiment, e *fsm.Experiment, live Live) {
 	f := s.facts(e, live)
 	x.Conditions = f.conditions()
 	x.Paused = f.paused
 	x.Pausing = f.pausing
-	x.Requeued = x.Codes.Say("requeued", f.requeued)
-	x.Warning = x.Codes.Say("warning", f.warning)
-	x.Outage = f.outage
 	x.Restart = f.restart
 	x.LoaderWait = f.Progress.LoaderWait
 }
@@ -101,11 +98,4 @@ func (s *Presenter) ExplainConditions(x *api.Explanation, e *fsm.Experiment, liv
 	f.restart = nil
 	x.Conditions = f.conditions()
 	x.Paused = f.paused
-	x.Pausing = f.pausing
-	x.Requeued = x.Codes.Say("requeued", f.requeued)
-	x.Warning = x.Codes.Say("warning", f.warning)
-	x.Outage = f.outage
-	x.Stall = f.Progress.Stall
-	x.Slow = f.Progress.Slow
-	x.LoaderWait = f.Progress.LoaderWait
 }

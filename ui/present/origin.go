@@ -144,7 +144,7 @@ func (s *Presenter) Restart(e *fsm.Experiment) *api.Restart {
 		parts = append(parts, message.New("resume.fetch_earlier", "command", x.Fetch))
 	}
 	own := s.View.Spec(e)
-	lacksArguments := own.OnResume == "" && !own.NeedsKit() && s.View.Version() >= fsm.Version18
+	lacksArguments := own.OnResume == "" && !own.NeedsKit()
 	if x.State == api.StartedOver && mayHaveSaved && lacksArguments {
 		try := tryOnResume(e, cmp.Or(a.Addition, &fsm.Addition{}).Try)
 		if earlier.Experiment != e.ID {

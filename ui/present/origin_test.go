@@ -53,7 +53,7 @@ func TestRestartFollowsTheTakeover(t *testing.T) {
 		state, sentence string
 		interrupted     bool
 	}{
-		{nil, api.Restarted, "restarted after attempt 1, and not seen to resume" + fetch, false},
+		{nil, api.Restarted, "not seen to resume where attempt 1 stopped" + fetch, false},
 		{&fsm.Takeover{}, api.StartedOver, "started over: no earlier checkpoint is known", false},
 		{&fsm.Takeover{At: at}, api.StartedOver, "started over: it did not load the save written at 2026-03-01 09:04:30 UTC" + fetch + hint, false},
 		{&fsm.Takeover{At: at, Inferred: true}, api.StartedOver,

@@ -196,7 +196,7 @@ func TestDiffOfTwoExperiments(t *testing.T) {
 		t.Errorf("%s: %s, %s is not among %+v", key, a, b, list)
 	}
 	has(d.Config, "lr", "1", "2")
-	has(d.Machine, "node", "gpu1", "")
+	has(d.Machine, "machine", "gpu1", "")
 	has(d.Results, "status", "completed", "pending")
 	has(d.Results, "loss", "0.25", "")
 	if len(d.Config) != 1 || len(d.Notes) > 0 || d.Code.Same || !strings.Contains(d.Code.A, "aaaaaaa") {

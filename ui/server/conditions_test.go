@@ -26,17 +26,15 @@ func TestConditions(t *testing.T) {
 	for name, c := range map[string]struct {
 		cause    func(*lab, fsm.Token)
 		run, why []string
-		// older is what a client derives for the run from the released fields.
-		older []string
 	}{
 		"none": {cause: func(*lab, fsm.Token) {}},
 		"stalled": {
 			cause: func(l *lab, _ fsm.Token) { l.stalled = 1 },
-			run:   []string{"error stalled"}, why: []string{"error stalled"}, older: []string{"error stalled"},
+			run:   []string{"error stalled"}, why: []string{"error stalled"},
 		},
 		"silent machine": {
 			cause: func(l *lab, _ fsm.Token) { l.devices = []api.Device{{ID: nodeA, State: "stale", LastHeard: new(9.5)}} },
-			run:   []string{"error unreachable"}, older: []string{"error unreachable"},
+			run:   []string{"error unreachable"},
 		},
 		"frozen": {
 			cause: func(l *lab, token fsm.Token) {
@@ -46,18 +44,18 @@ func TestConditions(t *testing.T) {
 		},
 		"requeued": {
 			cause: func(l *lab, token fsm.Token) { l.finish(token, fsm.ClassUserError, 1) },
-			run:   []string{"warning requeued"}, why: []string{"warning requeued"}, older: []string{"warning requeued"},
+			run:   []string{"warning requeued"}, why: []string{"warning requeued"},
 		},
 		"outage": {
 			cause: lose,
-			run:   []string{"warning outage"}, why: []string{"warning outage"}, older: []string{"warning outage"},
+			run:   []string{"warning outage"}, why: []string{"warning outage"},
 		},
 		"restarted after an outage": {
 			cause: func(l *lab, token fsm.Token) {
 				lose(l, token)
 				l.start(1)
 			},
-			run: []string{"info outage", "warning restart"}, why: []string{"info outage"}, older: []string{"info outage"},
+			run: []string{"info outage", "warning restart"}, why: []string{"info outage"},
 		},
 		"failed for a known cause": {
 			cause: func(l *lab, token fsm.Token) {
@@ -81,10 +79,6 @@ func TestConditions(t *testing.T) {
 			want("the run", run.Conditions, c.run)
 			want("the list", read[api.Queue](l, tokenViewer, "/api/queue").Experiments[0].Conditions, c.run)
 			want("the explanation", why.Conditions, c.why)
-			run.Conditions = nil
-			why.Conditions = nil
-			want("the run of an older node", run.ListConditions(), c.older)
-			want("the explanation of an older node", why.ListConditions(), c.why)
 		})
 	}
 }

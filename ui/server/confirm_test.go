@@ -26,14 +26,14 @@ func TestWhatCannotStartIsAskedAbout(t *testing.T) {
 	}
 	many := "agent: a\nseed: [" + strings.Repeat("1, ", submit.AskAbove) + "2]\n"
 	for _, c := range []struct{ name, config, ask, says string }{
-		{"a list that is data", "MODEL: {SIZES: [1, 2, 3]}", api.AskMistakes, "none of these 3 experiments can start: nothing to run: this config is for detectron2"},
+		{"a list that is data", "MODEL: {SIZES: [1, 2, 3]}", api.AskMistakes, "none of these 3 runs can start: nothing to run: this config is for detectron2"},
 		{"a W&B sweep", "method: grid\nparameters: {lr: {values: [1, 2]}}", api.AskMistakes, "W&B"},
 		{"a single one of YOLO", "nc: 3\nnames: a", api.AskMistakes, "YOLO"},
 		{"no agent", "lr: [1, 2]", api.AskAll, "no cvlab-kit agent and no command"},
 		{"no agent, and nobody to ask", "lr: [1, 2]", "", ""},
 		{"one without an agent", "lr: 1", api.AskAll, ""},
 		{"a command", "lr: [1, 2]\ncvlab: {command: [x, \"{lr}\"]}", api.AskAll, ""},
-		{"very many", many, api.AskAll, "this submission creates 51 experiments"},
+		{"very many", many, api.AskAll, "this submission creates 51 runs"},
 		{"very many, by a script", many, api.AskMistakes, ""},
 	} {
 		code, e := add(c.config, c.ask)

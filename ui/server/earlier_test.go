@@ -25,7 +25,7 @@ func TestFilesOfEarlierRuns(t *testing.T) {
 		t.Errorf("shown as %v", d.Spec.Files)
 	}
 	for body, says := range map[string]string{
-		`{"command":["x"],"files":{"a":"9/b"}}`:       "experiment 9, which does not exist",
+		`{"command":["x"],"files":{"a":"9/b"}}`:       "run 9, which does not exist",
 		`{"command":["x"],"files":{"../a":"1/b"}}`:    "is not a valid destination",
 		`{"command":["x"],"files":{"a":"latest"}}`:    "does not refer to a file of an earlier run",
 		`{"command":["x"],"files":{"a":"1/../../b"}}`: "does not refer to a file of an earlier run",

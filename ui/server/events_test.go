@@ -89,7 +89,7 @@ func TestEventsTellChanges(t *testing.T) {
 	e := listen(t, l.client(l.serve(), tokenViewer), 0)
 	within(t, "hello", func() bool { return e.has("hello") })
 	id := l.submit("ana", fsm.Spec{Project: "cats"})
-	within(t, "the submission", func() bool { k, _ := e.last(); return k[id].Reason == "experiment 1 waits for a GPU" })
+	within(t, "the submission", func() bool { k, _ := e.last(); return k[id].Reason == "run 1 waits for a GPU" })
 	token := l.start(id)
 	within(t, "the start", func() bool { k, _ := e.last(); return k[id].Status == fsm.Running && k[id].Node == "gpu1" })
 	l.finish(token, fsm.ClassCompleted, 0)

@@ -40,7 +40,7 @@ func TestSentences(t *testing.T) {
 		fsm.ClassTimeLimit: "Time limit exceeded (1h)", fsm.ClassCancelled: "cancelled",
 		fsm.ClassPreempted: "Machine gpu1 was drained by ana; checkpoint saved", fsm.ClassNodeLost: "Machine gpu1 went offline (no response for 5m31s)",
 		fsm.ClassSupervisorLost: "Supervisor exited without reporting a result", fsm.ClassStartFailed: `"python3" is not in the PATH /bin`,
-		fsm.ClassDiskFull: "it wrote 900 GiB", fsm.ClassNeighbor: "experiment 7 of ben filled the disk", fsm.ClassStalled: "no progress for 40m",
+		fsm.ClassDiskFull: "it wrote 900 GiB", fsm.ClassNeighbor: "run 7 of ben filled the disk", fsm.ClassStalled: "no progress for 40m",
 	}
 	var text strings.Builder
 	fmt.Fprintln(&text, sh.Outcome(&fsm.Attempt{Node: nodeA, State: fsm.AttemptAssigned}))
@@ -62,7 +62,7 @@ func TestFrozenIsShown(t *testing.T) {
 	token := l.state.View().Experiment(3).Token
 	since := time.Now().Add(-6 * time.Minute).UTC().Truncate(time.Second)
 	l.devices = []api.Device{{ID: nodeA, Frozen: []api.Frozen{{Token: token, Experiment: 3, Since: since, Lease: 300}}}}
-	want := "Frozen for 6m: no cluster contact for 5m; resumes when the node reconnects"
+	want := "Machine offline: the run has been frozen for 6m, after 5m without cluster contact; it resumes when the machine reconnects"
 
 	d := decoded[api.Detail](t, l.ask("GET", "/api/queue/3", tokenViewer, ""))
 	if d.Reason != want || d.FrozenSince == nil || !d.FrozenSince.Equal(since) {
@@ -91,7 +91,7 @@ func TestSilentMachineIsTold(t *testing.T) {
 	l := story(t)
 	heard := 9.5
 	l.devices = []api.Device{{ID: nodeA, State: "stale", LastHeard: &heard}}
-	want := "gpu1 is unreachable. The experiment may still be running there; if the machine is permanently off, run: cvlab node remove gpu1 --it-is-off"
+	want := "gpu1 is offline. The run may still be active there; if the machine is permanently off, run: cvlab machine remove gpu1 --it-is-off"
 	d := decoded[api.Detail](t, l.ask("GET", "/api/queue/3", tokenViewer, ""))
 	if d.Reason != want || d.FrozenSince != nil || !strings.HasSuffix(d.Attempts[0].Sentence, want) {
 		t.Errorf("the experiment says %q, its attempt %q", d.Reason, d.Attempts[0].Sentence)
@@ -100,14 +100,14 @@ func TestSilentMachineIsTold(t *testing.T) {
 		t.Errorf("why: %q", x.Sentence)
 	}
 	leased := &fsm.Attempt{Node: nodeA, Lease: fsm.Duration(5 * time.Minute)}
-	if text := present.Unheard(leased, map[string]string{nodeA: "gpu1"}); !strings.HasSuffix(text.String(), "Requeuing after 5m without contact; the experiment may still be running there") {
+	if text := present.Unheard(leased, map[string]string{nodeA: "gpu1"}); !strings.HasSuffix(text.String(), "Requeuing after 5m without contact; the run may still be active there") {
 		t.Errorf("with a lease: %s", text)
 	}
 }
 
 func TestOrphans(t *testing.T) {
 	l := newLab(t)
-	l.devices = []api.Device{{ID: nodeA, Strays: []api.Stray{{Token: fsm.Token{RecoveryEpoch: 1, Index: 42}, Experiment: 7, Reason: "experiment 7 runs elsewhere"}}, Warnings: []string{"look here"}}}
+	l.devices = []api.Device{{ID: nodeA, Strays: []api.Stray{{Token: fsm.Token{RecoveryEpoch: 1, Index: 42}, Experiment: 7, Reason: "run 7 runs elsewhere"}}, Warnings: []string{"look here"}}}
 	d := decoded[api.DevicesAnswer](t, l.ask("GET", "/api/devices", tokenViewer, "")).Devices[0]
 	if len(d.Strays) != 1 || d.Strays[0].Token.String() != "1-42" || d.Strays[0].Experiment != 7 || len(d.Warnings) != 1 || d.Frozen == nil {
 		t.Errorf("the device is %+v", d)

@@ -27,7 +27,7 @@ func (m machinesOf) Devices(context.Context) ([]api.Device, time.Duration) {
 func (m machinesOf) Reasons(_ context.Context, ids []uint64) map[uint64]message.Message {
 	out := map[uint64]message.Message{}
 	for _, id := range ids {
-		out[id] = message.Plain(fmt.Sprintf("experiment %d waits for a GPU", id))
+		out[id] = message.Plain(fmt.Sprintf("run %d waits for a GPU", id))
 	}
 	return out
 }

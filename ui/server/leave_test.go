@@ -1,17 +1,14 @@
 package server
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 
 	"github.com/deveronica/cvlab/cluster"
 	"github.com/deveronica/cvlab/ui/api"
-	"github.com/deveronica/cvlab/ui/api/client"
 )
 
 func TestLeaveSaysWhyNot(t *testing.T) {
@@ -36,29 +33,5 @@ func TestLeaveSaysWhyNot(t *testing.T) {
 				t.Errorf("status %d, %s; want %d and %s", w.Code, w.Body, c.status, c.says)
 			}
 		})
-	}
-}
-
-// A server of before leaves out what it does not know of a request; that must not look like obedience.
-func TestDrainNowNoticesAnOldServer(t *testing.T) {
-	for _, c := range []struct {
-		message string
-		want    error
-	}{
-		{"gpu1 is draining: it accepts no new work, and running experiments continue", client.ErrOldServer},
-		{"gpu1 is draining: it accepts no new work, and running experiments are stopped after a checkpoint and resume elsewhere", nil},
-	} {
-		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			var body struct{ Now bool }
-			if err := json.NewDecoder(r.Body).Decode(&body); err != nil || !body.Now || r.URL.Path != "/api/devices/gpu1/drain" {
-				t.Errorf("asked for %s with %+v, %v", r.URL, body, err)
-			}
-			fmt.Fprintf(w, `{"message": %q}`, c.message)
-		}))
-		l := newLab(t)
-		if err := l.client(server.URL, tokenAdmin).DrainNow(t.Context(), "gpu1"); !errors.Is(err, c.want) {
-			t.Errorf("told %q it gave %v, want %v", c.message, err, c.want)
-		}
-		server.Close()
 	}
 }

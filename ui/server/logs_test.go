@@ -177,7 +177,7 @@ func TestFollowFromPendingOverARetryToTheEnd(t *testing.T) {
 	l := newLab(t)
 	id := l.submit("ana", fsm.Spec{Project: "cats", Retries: 1})
 	f := startFollow(t, l.client(l.serve(), tokenViewer), id, client.LogOptions{})
-	within(t, "why it waits", func() bool { _, n := f.so(); return slices.Contains(n, "experiment 1 waits for a GPU") })
+	within(t, "why it waits", func() bool { _, n := f.so(); return slices.Contains(n, "run 1 waits for a GPU") })
 	first := l.start(id)
 	l.write(first, "epoch 1 한")
 	within(t, "the first line", func() bool { s, _ := f.so(); return s == "epoch 1 한" })

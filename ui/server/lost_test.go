@@ -35,7 +35,7 @@ func TestMissingFilesAreNamed(t *testing.T) {
 		t.Errorf("another user's listing: %+v", page)
 	}
 	get(403, "/files/.cvlab/previous/code/.git/config")
-	says(get(410, "/files/out/best.pt"), "out/best.pt of experiment 1 is lost")
+	says(get(410, "/files/out/best.pt"), "out/best.pt of run 1 is lost")
 	says(get(410, "/files/out/best.pt"), "no machine has an intact copy")
 	says(get(200, "/files"), "no machine has an intact copy")
 	says(get(410, "/logs"), "is lost")
@@ -49,7 +49,7 @@ func TestMissingFilesAreNamed(t *testing.T) {
 	}
 
 	best.Sys = io.EOF
-	says(get(200, "/files"), "unreachable")
-	says(get(503, "/files/out/best.pt"), "unreachable")
+	says(get(200, "/files"), "cannot be read now")
+	says(get(503, "/files/out/best.pt"), "offline")
 	l.want(201, "POST", "/api/queue/add", tokenAna, `{"command":["x"],"files":{"a":"1/out"}}`)
 }

@@ -28,8 +28,10 @@ func TestOutageIsDescribed(t *testing.T) {
 		t.Helper()
 		detail := decoded[api.Detail](t, l.ask("GET", "/api/queue/1", tokenAdmin, ""))
 		why := decoded[api.Explanation](t, l.ask("GET", "/api/queue/1/why", tokenAdmin, ""))
-		if detail.Outage.Text(began) != text || why.Outage.Text(began) != text {
-			t.Errorf("the run says %q and why %q, want %q", detail.Outage.Text(began), why.Outage.Text(began), text)
+		for _, list := range []api.Conditions{detail.Conditions, why.Conditions} {
+			if got := list.Find(api.ConditionOutage).Text(began); got != text {
+				t.Errorf("the outage is %q, want %q", got, text)
+			}
 		}
 	}
 	at(0, &fsm.Submit{Spec: fsm.Spec{Project: "p", Command: []string{"train"}, Device: fsm.Device{Kind: fsm.DeviceCPU}}})

@@ -88,7 +88,7 @@ func TestTheLabKeepsItsAdministrators(t *testing.T) {
 	if r, err := l.Commit(fsm.Entry{By: nodeA, At: time.Now(), Command: &fsm.Grant{Access: own}}); err != nil || r.Refused() {
 		t.Fatal(err, r.Message)
 	}
-	l.expect("PATCH", "/api/users/ops", `{"role": "member"}`, http.StatusConflict, "runs the node of gpu1")
+	l.expect("PATCH", "/api/users/ops", `{"role": "member"}`, http.StatusConflict, "runs cvlab on gpu1")
 	l.expect("GET", "/api/users/ops/removal", "", http.StatusOK, `"machines":["gpu1"]`)
 	l.expect("PATCH", "/api/users/root", `{"role": "member"}`, http.StatusConflict, "last administrator")
 	l.expect("GET", "/api/users/root/removal", "", http.StatusConflict, "last administrator")

@@ -96,7 +96,7 @@ func TestListRowsSayWhatMatters(t *testing.T) {
 		t.Errorf("failed: %+v", bad)
 	case run.Node != "gpu1" || run.NodeID != nodeA || !slices.Equal(run.GPUs, []string{gpuA}) || run.Attempt != 1 || run.StartedAt == nil:
 		t.Errorf("running: %+v", run)
-	case wait.Reason != "experiment 4 waits for a GPU" || wait.Node != "" || wait.Priority != fsm.High:
+	case wait.Reason != "run 4 waits for a GPU" || wait.Node != "" || wait.Priority != fsm.High:
 		t.Errorf("waiting: %+v", wait)
 	case held.Reason != "until Monday":
 		t.Errorf("held: %+v", held)
@@ -253,7 +253,7 @@ func TestPatchAndBulkTell(t *testing.T) {
 		t.Errorf("got %+v", d)
 	}
 	c := decoded[api.Changed](t, l.ask("POST", "/api/queue/bulk", tokenAdmin, `{"action":"cancel","ids":[4,1]}`))
-	if !slices.Equal(c.Experiments, []uint64{4}) || !strings.Contains(c.Message, "experiment 1 is already completed") {
+	if !slices.Equal(c.Experiments, []uint64{4}) || !strings.Contains(c.Message, "run 1 is already completed") {
 		t.Errorf("got %+v", c)
 	}
 	l.ask("POST", "/api/queue/bulk", tokenAdmin, `{"action":"retry","ids":[4],"hold":true,"reason":"until Monday"}`)

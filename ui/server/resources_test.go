@@ -31,17 +31,17 @@ func TestWhyExplainsAStall(t *testing.T) {
 	why := func() api.Explanation {
 		return decoded[api.Explanation](t, l.ask("GET", "/api/queue/3/why", tokenViewer, ""))
 	}
-	if x := why(); x.Stall != nil || x.HasStacks {
+	if x := why(); x.Conditions.Has(api.ConditionStalled) || x.HasStacks {
 		t.Errorf("before the stall: %+v", x)
 	}
 	l.stalled = 3
-	if x := why(); x.Stall == nil || !x.HasStacks || x.Left != nil {
+	if x := why(); !x.Conditions.Has(api.ConditionStalled) || !x.HasStacks || x.Left != nil {
 		t.Errorf("during the stall: %+v", x)
 	}
 	token := l.state.View().Experiment(3).Token
 	l.apply(&fsm.ReportStall{Token: token, Quiet: 1})
 	l.apply(&fsm.Finish{Token: token, Node: nodeA, Class: fsm.ClassTimeLimit})
-	if x := why(); x.Stall != nil || !x.HasStacks {
+	if x := why(); x.Conditions.Has(api.ConditionStalled) || !x.HasStacks {
 		t.Errorf("after the stalled run has ended: %+v", x)
 	}
 }

@@ -181,7 +181,7 @@ func TestAuditTellsWho(t *testing.T) {
 	if e := all.Entries[0]; e.By != "gpu1" || !e.Refused || !strings.Contains(e.Sentence, "9-9 does not exist") {
 		t.Errorf("a refused report: %+v", e)
 	}
-	if e := all.Entries[1]; e.By != "bob" || e.What != "cancel" || e.Sentence != "cancelled experiment 4" || e.Refused {
+	if e := all.Entries[1]; e.By != "bob" || e.What != "cancel" || e.Sentence != "cancelled run 4" || e.Refused {
 		t.Errorf("a cancel: %+v", e)
 	}
 	together := &fsm.Group{} // pages end in the middle of it

@@ -78,14 +78,14 @@ func TestPausedRunIsShownAsPaused(t *testing.T) {
 		l.pause(token, short)
 		l.startOnGPU(short)
 		d := read[api.Detail](l, tokenAna, "/api/queue/1")
-		const reason = "Paused to let experiment 2 of bob run"
-		if p := d.Paused; d.Status != fsm.Pending || p == nil || p.Reason != reason || !p.Since.Equal(time.Now()) || d.Pausing != nil || d.Requeued != "" {
+		const reason = "Paused to let run 2 of bob start"
+		if p := d.Paused; d.Status != fsm.Pending || p == nil || p.Reason != reason || !p.Since.Equal(time.Now()) || d.Pausing != nil || d.Conditions.Requeue().Message != "" {
 			t.Fatalf("after the pause: %+v", d.Experiment)
 		}
 		if got := d.ExpectedStart.LeftText(time.Now()); got != "10m" {
 			t.Errorf("it continues in %s, want 10m", got)
 		}
-		if got, want := d.Attempts[0].Sentence, "paused on gpu1 after 1h, to let experiment 2 run"; got != want {
+		if got, want := d.Attempts[0].Sentence, "paused on gpu1 after 1h, to let run 2 start"; got != want {
 			t.Errorf("its attempt: %q, want %q", got, want)
 		}
 		why := read[api.Explanation](l, tokenAna, "/api/queue/1/why")
@@ -121,7 +121,7 @@ func TestFollowAcrossAPause(t *testing.T) {
 	within(t, "the note about the pause", func() bool {
 		_, notes := f.so()
 		return slices.ContainsFunc(notes, func(note string) bool {
-			return strings.HasPrefix(note, "Paused to let experiment 2 of bob run; expected to continue in about ")
+			return strings.HasPrefix(note, "Paused to let run 2 of bob start; expected to continue in about ")
 		})
 	})
 	l.finish(borrower, fsm.ClassCompleted, 0)

@@ -131,7 +131,7 @@ func TestBadSubmissions(t *testing.T) {
 		{"unknown field", `{"config":"a: 1","prioritty":"high"}`, 400, "prioritty"},
 		{"number as config", `{"config":7}`, 400, "number"},
 		{"broken YAML", "{\"config\":\"a: 1\\n\\tb: 2\\n\"}", 400, ""},
-		{"code", `{"config":"a: 1","code":"abc"}`, 404, "was not found on any reachable machine"},
+		{"code", `{"config":"a: 1","code":"abc"}`, 404, "was not found on any machine that is online"},
 		{"priority word", `{"config":"a: 1","priority":"asap"}`, 422, "low, normal, high or urgent"},
 		{"priority number", `{"config":"a: 1","priority":5}`, 400, "number"},
 		{"negative GPUs", `{"config":"a: 1","gpus":-1}`, 422, "gpus"},

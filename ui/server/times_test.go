@@ -73,7 +73,7 @@ func TestEveryRouteShowsTheSameTimes(t *testing.T) {
 		preview := decoded[api.Preview](t, l.want(200, "POST", "/api/queue/preview", tokenAna, `{"command": ["true"], "gpus": 1, "priority": "low"}`))
 		now := time.Now()
 		span := func(at time.Time) *api.Estimate { return &api.Estimate{At: at} }
-		seconds := func(left *float64) *api.Estimate { return &api.Estimate{Seconds: *left} }
+		seconds := func(left *float64) *api.Estimate { return span(now.Add(time.Duration(*left * float64(time.Second)))) }
 		for want, all := range map[string][]*api.Estimate{
 			"15m": {list[0].ExpectedEnd, seconds(list[0].Progress.Left), running.Left, span(*spans[0].To), list[1].ExpectedStart},
 			"35m": {list[2].ExpectedStart, last.Estimate, span(spans[2].From)},
@@ -165,17 +165,18 @@ func TestTheClockAloneCausesNoEvent(t *testing.T) {
 
 func TestRequeuedRunSaysWhy(t *testing.T) {
 	l := newLab(t)
-	for class, want := range map[fsm.Class]string{fsm.ClassNodeLost: "Requeued: gpu1 went offline", fsm.ClassUserError: "Requeued: failed"} {
+	for class, want := range map[fsm.Class]string{fsm.ClassNodeLost: "gpu1 went offline", fsm.ClassUserError: "Requeued: failed"} {
 		id := l.submit("ana", fsm.Spec{Retries: 1})
 		l.finish(l.start(id), class, 1)
 		path := api.QueuePath(id, "")
-		if d, why := read[api.Detail](l, tokenViewer, path), read[api.Explanation](l, tokenViewer, path+"/why"); !strings.HasPrefix(d.Requeued, want) || why.Requeued != d.Requeued {
-			t.Errorf("after %s: %q and %q, want %q", class, d.Requeued, why.Requeued, want)
+		run := read[api.Detail](l, tokenViewer, path).Conditions.Requeue().Message
+		if why := read[api.Explanation](l, tokenViewer, path+"/why").Conditions.Requeue().Message; !strings.HasPrefix(run, want) || why != run {
+			t.Errorf("after %s: %q and %q, want %q", class, run, why, want)
 		}
 		l.want(200, "POST", path+"/cancel", tokenAna, "")
 		l.want(200, "POST", path+"/retry", tokenAna, "")
-		if d := read[api.Detail](l, tokenViewer, path); d.Requeued != "" {
-			t.Errorf("after a manual retry: %q", d.Requeued)
+		if d := read[api.Detail](l, tokenViewer, path); d.Conditions.Requeue().Message != "" {
+			t.Errorf("after a manual retry: %q", d.Conditions.Requeue().Message)
 		}
 	}
 }

@@ -136,12 +136,12 @@ func TestTrainingsWithProblemsAreNamed(t *testing.T) {
 	r.Warning = message.Plain("stage=2: ValueError; plot.py failed")
 	r.Caveat = message.Plain("plot.py failed")
 	token := l.runningWith(r, "")
-	if why := decoded[api.Explanation](t, l.ask("GET", "/api/queue/1/why", tokenViewer, "")); why.Warning == "" {
+	if why := decoded[api.Explanation](t, l.ask("GET", "/api/queue/1/why", tokenViewer, "")); why.Conditions.Find(api.ConditionWarning).Message == "" {
 		t.Error("the explanation has no warning")
 	}
 	l.finish(token, fsm.ClassUserError, 1)
 	d := decoded[api.Detail](t, l.ask("GET", "/api/queue/1", tokenViewer, ""))
-	if d.Warning == "" || d.Result != nil || d.Trainings[2].State != "cut_off" {
+	if d.Conditions.Find(api.ConditionWarning).Message == "" || d.Result != nil || d.Trainings[2].State != "cut_off" {
 		t.Errorf("the details are %+v", d)
 	}
 	const problem = "#1.2 (stage=2): ValueError"

@@ -43,7 +43,7 @@ func TestNotFoundSaysWhereToLook(t *testing.T) {
 func TestWhyWarnsOfAnInvalidAttempt(t *testing.T) {
 	l := story(t)
 	l.apply(&fsm.Observe{Token: l.state.View().Experiment(3).Token, Node: nodeA, Invalid: message.Plain("no kernel")})
-	if x := decoded[api.Explanation](t, l.ask("GET", "/api/queue/3/why", tokenViewer, "")); !strings.Contains(x.Warning, "no kernel") {
-		t.Errorf("the warning is %q", x.Warning)
+	if x := decoded[api.Explanation](t, l.ask("GET", "/api/queue/3/why", tokenViewer, "")); !strings.Contains(x.Conditions.Find(api.ConditionWarning).Message, "no kernel") {
+		t.Errorf("the warning is %q", x.Conditions.Find(api.ConditionWarning).Message)
 	}
 }

@@ -104,11 +104,6 @@ def build(source: Path, program: Path) -> Path:
     return program
 
 
-def message_codes(source: Path) -> list[str]:
-    areas = sorted((source / "fsm/message/en").glob("*.json"))
-    return [f"{area.stem}.{name}" for area in areas for name in json.loads(area.read_bytes())]
-
-
 def assume_identity(program: Path, out: Path) -> Path:
     """Replaces the machine's identity in the new namespaces, and returns the new path of out."""
     binary = program.read_bytes()
@@ -291,6 +286,7 @@ def record_data(node: subprocess.Popen[bytes], version: int, routes: list[str], 
         ]
     if version >= 18:
         holds["curves"] = releasedresults.curves(with_files(holds["experiments"]))
+    if version == max(RELEASES):
         holds["prometheus"] = releasedresults.prometheus_families()
     write_json(out / "holds.json", holds)
     cvlab("backup", str(WORK / "state.backup"))
@@ -343,8 +339,9 @@ def generate(version: int, out: Path) -> None:
     if version >= 18:
         releasedresults.export()
         pack(out / "export.tar.gz", releasedresults.EXPORT, "export")
-    (out / "openapi.json").write_text(cvlab("openapi"))
-    write_json(out / "commands.json", dict(sorted(commands().items())))
+    if version == max(RELEASES):
+        (out / "openapi.json").write_text(cvlab("openapi"))
+        write_json(out / "commands.json", dict(sorted(commands().items())))
     record_data(node, version, routes, out)
     if version >= 19:
         node = start_node()
@@ -373,8 +370,6 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as scratch:
         source = Path(scratch, "source")
         check_out(RELEASES[args.version], source)
-        if args.version >= 18:
-            write(out / "messages.txt", "\n".join(message_codes(source)))
         program = args.program or build(source, Path(scratch, "cvlab"))
         unshare = ["unshare", "--mount", "--uts", "--net", "--ipc", "--pid", "--mount-proc"]
         unshare += ["--kill-child", "/usr/bin/python3", "-B", str(script), str(args.version)]

@@ -23,7 +23,7 @@ func ParseExclusions(values []string) (Exclusions, error) {
 		case isUUID(word) || (rest != "" && slices.Contains([]string{"GPU", "MIG", "AMD"}, kind)):
 			all = append(all, word)
 		default:
-			return nil, fmt.Errorf("%q is neither the index nor the UUID of a GPU; cvlab node list --json lists both", word)
+			return nil, fmt.Errorf("%q is neither the index nor the UUID of a GPU; cvlab machine list --json lists both", word)
 		}
 	}
 	return all, nil

@@ -36,7 +36,7 @@ func TestNodeAlertsAreShown(t *testing.T) {
 			{Token: one.Token, Experiment: one.Experiment, Since: since, Lease: 5 * time.Minute},
 			{Token: two.Token, Experiment: two.Experiment, Since: since, Lease: 5 * time.Minute},
 		},
-		strays: []worker.Orphan{{Token: fsm.Token{RecoveryEpoch: 1, Index: 999}, Experiment: 7, Reason: "experiment 7 runs elsewhere"}},
+		strays: []worker.Orphan{{Token: fsm.Token{RecoveryEpoch: 1, Index: 999}, Experiment: 7, Reason: "run 7 runs elsewhere"}},
 	}
 	b := NewReport(busyMachine(1), none())
 	b.NodeAlerts = NewNodeAlerts(k, []string{"look here"})
@@ -48,7 +48,7 @@ func TestNodeAlertsAreShown(t *testing.T) {
 	if diff := cmp.Diff([]api.Frozen{{Token: one.Token, Experiment: 1, Since: since.UTC(), Lease: 300}}, d.Frozen); diff != "" {
 		t.Error(diff)
 	}
-	if diff := cmp.Diff([]api.Stray{{Token: fsm.Token{RecoveryEpoch: 1, Index: 999}, Experiment: 7, Reason: "experiment 7 runs elsewhere"}}, d.Strays); diff != "" {
+	if diff := cmp.Diff([]api.Stray{{Token: fsm.Token{RecoveryEpoch: 1, Index: 999}, Experiment: 7, Reason: "run 7 runs elsewhere"}}, d.Strays); diff != "" {
 		t.Error(diff)
 	}
 	if !cmp.Equal(d.Warnings, []string{"look here"}) {

@@ -57,7 +57,7 @@ func explainHTTPS(w http.ResponseWriter, r *http.Request, host string) {
 	}
 	problem := api.NewError(http.StatusUpgradeRequired, detail, message.New("https.hint"))
 	problem.Codes = nil
-	problem.Help = "api#certificates" // users read this response as it is
+	problem.Help = "api#authentication" // users read this response as it is
 	w.Header().Set("Content-Type", "application/problem+json")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.WriteHeader(problem.Status)

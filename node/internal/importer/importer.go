@@ -198,7 +198,7 @@ func (m *Importer) lacking(ctx context.Context, v fsm.View, e *fsm.Experiment, p
 			page, err = m.Archive.List(ctx, runs.Of(a), page.Next, listedAtOnce)
 			lost = errors.Is(err, runs.ErrLost) || errors.Is(err, fs.ErrNotExist) || (len(page.Missing) > 0 && page.Lost)
 			if !lost && (err != nil || len(page.Missing) > 0) {
-				return nil, fmt.Errorf("experiment %d has files on a machine that is offline; if that is gone, remove it with cvlab node remove and repeat the import", e.ID)
+				return nil, fmt.Errorf("experiment %d has files on a machine that is offline; if that is gone, remove it with cvlab machine remove and repeat the import", e.ID)
 			}
 		}
 		if lost {

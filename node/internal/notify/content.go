@@ -138,14 +138,8 @@ func (c *Content) summarize(w writer) {
 	c.Text = strings.Join(lines, "\n")
 }
 
-// name returns the name by which people know an event's run or sweep. A program's webhook keeps the
-// released titles.
-func (w writer) name(x *Event) string {
-	if w.language == message.Stable {
-		return x.Name
-	}
-	return cmp.Or(x.Label, x.Name)
-}
+// name returns the name by which people know the event's run or sweep.
+func (x *Event) name() string { return cmp.Or(x.Label, x.Name) }
 
 func (w writer) event(h fsm.Happening) Event {
 	x := Event{Event: string(h.Event), Back: h.Back, Machine: w.nodeName(h.Node)}
@@ -171,13 +165,13 @@ func (w writer) event(h fsm.Happening) Event {
 		lines = append(lines, w.sweep(&x, e, h)...)
 	case h.Event == fsm.EventLost:
 		x.Title = w.say("notify.title_lost", "node", x.Machine)
-		lines = []string{w.say("notify.lost_run", "experiment", e.ID, "name", w.name(&x))}
+		lines = []string{w.say("notify.lost_run", "experiment", e.ID, "name", x.name())}
 	case h.Event == fsm.EventIdle && a != nil:
 		gpus := 0
 		for _, p := range a.Parts() {
 			gpus += len(p.GPUs)
 		}
-		x.Title = w.say("notify.title_idle", "experiment", e.ID, "name", w.name(&x), "gpus", gpus)
+		x.Title = w.say("notify.title_idle", "experiment", e.ID, "name", x.name(), "gpus", gpus)
 		lines = append(lines, w.say("notify.idle_since", "gpus", gpus, "node", x.Machine))
 	case h.Event == fsm.EventStalled:
 		lines = append(lines, w.stall(&x, e, h)...)
@@ -192,7 +186,7 @@ func (w writer) event(h fsm.Happening) Event {
 
 // stall describes a run that makes no progress.
 func (w writer) stall(x *Event, e *fsm.Experiment, h fsm.Happening) []string {
-	x.Title = w.say("notify.title_stalled", "experiment", e.ID, "name", w.name(x))
+	x.Title = w.say("notify.title_stalled", "experiment", e.ID, "name", x.name())
 	x.Reason = w.say("notify.stalled_for", "node", x.Machine, "duration", time.Duration(h.Quiet))
 	lines := []string{x.Reason}
 	if pause := time.Duration(h.LongestPause); pause >= time.Second {
@@ -206,7 +200,7 @@ func (w writer) stall(x *Event, e *fsm.Experiment, h fsm.Happening) []string {
 
 // startedOver describes a run that lost its progress when it was resumed.
 func (w writer) startedOver(x *Event, e *fsm.Experiment, a *fsm.Attempt) []string {
-	x.Title = w.say("notify.title_started_over", "experiment", e.ID, "name", w.name(x))
+	x.Title = w.say("notify.title_started_over", "experiment", e.ID, "name", x.name())
 	x.Reason = w.say("notify.started_over", "attempt", a.Number, "program", w.view.Spec(e).ResumeProgram())
 	lines := []string{x.Reason}
 	lines = append(lines, w.conditions(present.New(w.view).Conditions(e))...)
@@ -281,17 +275,17 @@ func (w writer) end(x *Event, e *fsm.Experiment, a *fsm.Attempt, h fsm.Happening
 	x.Reason = reason.In(w.language)
 	x.Title = w.say(map[fsm.Status]string{
 		fsm.Completed: "notify.title_completed", fsm.Cancelled: "notify.title_cancelled", fsm.Held: "notify.title_held",
-	}[status], "experiment", e.ID, "name", w.name(x))
+	}[status], "experiment", e.ID, "name", x.name())
 	if status == fsm.Failed {
-		x.Title = w.say("notify.title_failed", "experiment", e.ID, "name", w.name(x))
+		x.Title = w.say("notify.title_failed", "experiment", e.ID, "name", x.name())
 	}
 	if status == fsm.Completed && fsm.IsWarning(reason) {
-		x.Title = w.say("notify.title_warned", "experiment", e.ID, "name", w.name(x))
+		x.Title = w.say("notify.title_warned", "experiment", e.ID, "name", x.name())
 		x.Warning = x.Reason
 	}
 	x.Result = present.Result(e, present.New(w.view).Ranking(e), nil)
 	if status == fsm.Completed && x.Result != nil && x.Result.Diverged {
-		x.Title = w.say("notify.title_diverged", "experiment", e.ID, "name", w.name(x))
+		x.Title = w.say("notify.title_diverged", "experiment", e.ID, "name", x.name())
 	}
 	var lines []string
 	if a != nil && !a.StartedAt.IsZero() {
@@ -450,7 +444,7 @@ func (w writer) sweep(x *Event, e *fsm.Experiment, h fsm.Happening) []string {
 	if x.Name == "" || strings.Contains(x.Name, "{") { // a template for per-experiment values
 		x.Name = e.Project
 	}
-	x.Title = w.say(code, "name", w.name(x), "count", s.Count, "completed", s.Completed, "failed", s.Failed)
+	x.Title = w.say(code, "name", x.name(), "count", s.Count, "completed", s.Completed, "failed", s.Failed)
 	if s.Best != nil {
 		code = "notify.best"
 		if s.Best.Failed {
@@ -480,7 +474,7 @@ func number(v fsm.Real) string { return fmt.Sprintf("%.4g", float64(v)) }
 // short formats a duration compactly, such as 2h13m or 45s.
 func short(d time.Duration) string {
 	if d >= time.Minute {
-		return strings.TrimSuffix(d.Round(time.Minute).String(), "0s")
+		d = d.Round(time.Minute)
 	}
-	return d.Round(time.Second).String()
+	return api.DurationText(d)
 }

@@ -86,7 +86,7 @@ func TestMessages(t *testing.T) {
 	for n := range v.Notifications() {
 		for _, language := range []message.Language{message.English, message.Korean} {
 			for _, address := range []string{"https://example.org/hook", "slack://T/B/X", "discord://x@1", "telegram://1:x@telegram?chats=7", "mattermost://chat.lab/x/town", "https://a.logic.azure.com/workflows/1/triggers/manual"} {
-				c := writer{view: v, language: languageFor(address, language), address: New(Options{Self: "n1"}).address(v)}.compose(n)
+				c := writer{view: v, language: language, address: New(Options{Self: "n1"}).address(v)}.compose(n)
 				to, err := channel.Parse(address)
 				if err != nil {
 					t.Fatal(err)
@@ -204,7 +204,7 @@ The checkpoint from before the pause is kept among the files of attempt 1.
 Once the program loads its checkpoint, allow pauses again with: cvlab resumable clear 5`, `ended: Run 5 completed: resnet
 Project cats, submitted by ana
 Ran for 1h30m on gpu1
-Paused 1 time; all attempts together ran for 3h0m
+Paused 1 time; all attempts together ran for 3h
 ` + restart}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)

@@ -17,7 +17,6 @@ import (
 
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/channel"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/sched"
 )
@@ -189,18 +188,8 @@ func (n *Notifier) send(ctx context.Context, v fsm.View, x *fsm.Notification, sk
 			language = message.Language(s.Language)
 		}
 	}
-	w := writer{view: v, language: languageFor(address, language), address: n.address(v)}
+	w := writer{view: v, language: language, address: n.address(v)}
 	return n.deliverer.sendEach(ctx, address, v, w.compose(x), skip)
-}
-
-// languageFor returns the language in which to write to an address. Programs read webhooks, so
-// their English keeps its released wording.
-func languageFor(address string, chosen message.Language) message.Language {
-	to, err := channel.Parse(address)
-	if err == nil && to.Kind == channel.Webhook && chosen != message.Korean {
-		return message.Stable
-	}
-	return chosen
 }
 
 // testFor is the timeout of a test notification. Clients wait 15 seconds for its result.
@@ -211,7 +200,7 @@ func (n *Notifier) Test(ctx context.Context, address, user string, language mess
 	ctx, cancel := context.WithTimeoutCause(ctx, testFor, message.Err("notify.no_response", "limit", testFor))
 	defer cancel()
 	v := n.o.Cluster.State().View()
-	w := writer{view: v, language: languageFor(address, language), address: n.address(v)}
+	w := writer{view: v, language: language, address: n.address(v)}
 	_, name, _ := v.Cluster()
 	c := Content{ID: "test-" + time.Now().UTC().Format("20060102T150405.000000000"), Cluster: name, URL: w.address}
 	c.Title, c.Text = w.say("notify.title_test", "cluster", name), w.say("notify.test", "user", user)

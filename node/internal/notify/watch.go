@@ -3,7 +3,6 @@ package notify
 import (
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/deveronica/cvlab/fsm"
@@ -44,9 +43,6 @@ type watcher struct {
 
 // look returns commands for the events that are not yet recorded in the state.
 func (w *watcher) look(v fsm.View, health map[string]sched.Health, now time.Time) []fsm.Command {
-	if v.Version() < fsm.Version5 {
-		return nil
-	}
 	if w.began.IsZero() {
 		w.began = now
 	}
@@ -93,8 +89,7 @@ func leavesIdle(a *fsm.Attempt, health map[string]sched.Health) bool {
 		for _, uuid := range p.GPUs {
 			gpus++
 			i := slices.IndexFunc(h.GPUs, func(g sched.GPUHealth) bool { return g.UUID == uuid })
-			if i < 0 || h.GPUs[i].State != sched.StateOK || h.GPUs[i].LoadUnknown || h.GPUs[i].Utilization > fsm.IdleLoad ||
-				strings.HasPrefix(uuid, "MIG-") { // older nodes do not mark MIG load as unknown
+			if i < 0 || h.GPUs[i].State != sched.StateOK || h.GPUs[i].LoadUnknown || h.GPUs[i].Utilization > fsm.IdleLoad {
 				return false
 			}
 		}

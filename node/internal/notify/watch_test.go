@@ -59,7 +59,6 @@ func TestAGPUWithoutAKnownLoadIsNotIdle(t *testing.T) {
 	}{
 		{sched.GPUHealth{UUID: "GPU-1", State: "ok"}, true},
 		{sched.GPUHealth{UUID: "GPU-1", State: "ok", LoadUnknown: true}, false},
-		{sched.GPUHealth{UUID: "MIG-1", State: "ok"}, false},
 		{sched.GPUHealth{UUID: "GPU-1", State: "suspect"}, false},
 		{sched.GPUHealth{UUID: "GPU-1", State: "lost"}, false},
 	} {

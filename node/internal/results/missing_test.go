@@ -46,7 +46,7 @@ func (m replicaMember) State() *fsm.State { return m.state }
 func (replicaMember) Leader() (string, bool) { return "", false }
 
 func TestMissingMetricsAreNamed(t *testing.T) {
-	for want, cause := range map[string]error{"val.csv of experiment 1 is lost": runs.ErrLost, "val.csv is unreachable": io.EOF} {
+	for want, cause := range map[string]error{"val.csv of run 1 is lost": runs.ErrLost, "val.csv cannot be read now": io.EOF} {
 		f := fixture.NewReplica(t)
 		dir := t.TempDir()
 		a := f.Assign(fixture.NodeA)

@@ -52,7 +52,7 @@ func (c *Client) upgrade(ctx context.Context, path string, query url.Values, pro
 	for try := range c.Servers {
 		i, e := c.server(try)
 		conn, _, err := websocket.Dial(ctx, e.url(path, query, ""), &websocket.DialOptions{
-			HTTPClient:   &http.Client{Transport: refusing{cmp.Or(e.Http.Transport, http.DefaultTransport), c.decode}},
+			HTTPClient:   &http.Client{Transport: refusing{cmp.Or(e.Http.Transport, http.DefaultTransport)}},
 			HTTPHeader:   http.Header{"Authorization": {"Bearer " + c.token}, "User-Agent": {"cvlab"}},
 			Subprotocols: []string{protocol},
 		})
@@ -78,7 +78,6 @@ func (c *Client) upgrade(ctx context.Context, path string, query url.Values, pro
 // refusing is a transport that converts an error response into an error with all its details.
 type refusing struct {
 	http.RoundTripper
-	decode decoder
 }
 
 // RoundTrip implements http.RoundTripper.
@@ -88,5 +87,5 @@ func (t refusing) RoundTrip(r *http.Request) (*http.Response, error) {
 		return resp, err
 	}
 	defer resp.Body.Close()
-	return nil, t.decode.problem(resp)
+	return nil, problemOf(resp)
 }

@@ -41,9 +41,6 @@ type Options struct {
 	RetryFor time.Duration
 	// Stale is called with every answer that is the last known state of a cluster without a leader, before the call returns.
 	Stale func(api.Stale)
-	// Decoded, if set, is called with a pointer to each decoded response or error before the caller
-	// sees it. It may change the value, for example to render its Codes in another language.
-	Decoded func(any)
 }
 
 // Ask names the servers to ask, the first one first, and the IDs of the nodes that must answer there: none, or one for each, separated by commas.
@@ -72,7 +69,6 @@ type Client struct {
 	current  atomic.Int32 // index of the server that answered last
 	retryFor time.Duration
 	stale    func(api.Stale)
-	decode   decoder
 
 	// OnSnapshot, if set, is called when a submission has to wait for the snapshot of its
 	// environment. An error abandons the submission.
@@ -100,7 +96,7 @@ func segment(name string) string { return strings.ReplaceAll(name, "/", "%2F") }
 
 // NewClient makes a client; it connects to nothing yet.
 func New(o Options) (*Client, error) {
-	c := &Client{token: o.Token, retryFor: o.RetryFor, stale: o.Stale, decode: o.Decoded}
+	c := &Client{token: o.Token, retryFor: o.RetryFor, stale: o.Stale}
 	if c.retryFor <= 0 {
 		c.retryFor = 8 * time.Second
 	}

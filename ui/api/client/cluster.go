@@ -8,10 +8,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"strings"
 
-	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -89,25 +86,15 @@ func (c *Client) Drain(ctx context.Context, node string) error {
 	return c.do(ctx, call{method: http.MethodPost, path: nodePath(node, "/drain")})
 }
 
-// ErrOldServer is returned by DrainNow if the servers support only a drain that waits for
-// experiments to finish.
-var ErrOldServer = message.Err("api.drain_now_unsupported")
-
 // DrainNow is like Drain, but also stops the node's experiments after a checkpoint, so that they
 // resume elsewhere.
 func (c *Client) DrainNow(ctx context.Context, node string) error {
-	said, err := answer[api.MessageAnswer](ctx, c, call{method: http.MethodPost, path: nodePath(node, "/drain"), body: api.DrainBody{Now: true}})
-	// Older servers ignore the unknown option. The first release obeys it, but sends no codes.
-	if err == nil && !strings.Contains(said.Message, "stopped") {
-		return ErrOldServer
-	}
-	return err
+	return c.do(ctx, call{method: http.MethodPost, path: nodePath(node, "/drain"), body: api.DrainBody{Now: true}})
 }
 
-// KillOrphan kills an attempt that runs on a node but is unknown to the state. It uses the path
-// that older servers also support.
+// KillOrphan kills an attempt that runs on a node but is unknown to the state.
 func (c *Client) KillOrphan(ctx context.Context, node, token string) error {
-	return c.do(ctx, call{method: http.MethodPost, path: nodePath(node, "/strays/"+segment(token)+"/kill")})
+	return c.do(ctx, call{method: http.MethodPost, path: nodePath(node, "/orphans/"+segment(token)+"/kill")})
 }
 
 // Resume undoes Drain.
@@ -137,17 +124,9 @@ func (c *Client) CreateToken(ctx context.Context, r api.TokenRequest) (api.NewTo
 }
 
 // LoginCode creates a one-time code that signs a browser in with the permissions of the client's
-// token. Servers of older releases give one only to administrators.
+// token.
 func (c *Client) LoginCode(ctx context.Context) (api.NewToken, error) {
-	code, err := answer[api.NewToken](ctx, c, call{method: http.MethodPost, path: "/api/me/links", once: true})
-	if refusal, ok := errors.AsType[*api.Error](err); !ok || refusal.Status != http.StatusNotFound {
-		return code, err
-	}
-	me, err := c.Me(ctx)
-	if err != nil {
-		return api.NewToken{}, err
-	}
-	return c.CreateToken(ctx, api.TokenRequest{Kind: fsm.AccessLogin, User: me.User, Role: me.Role})
+	return answer[api.NewToken](ctx, c, call{method: http.MethodPost, path: "/api/me/links", once: true})
 }
 
 // Tokens lists the tokens without their secrets.
@@ -234,7 +213,7 @@ func (c *Client) PatchUser(ctx context.Context, name string, p api.RolePatch) (a
 }
 
 // RemoveUser revokes a user's access and stops their work. The response's Removal lists what was
-// stopped and what still runs; it is nil from servers of older releases.
+// stopped and what still runs.
 func (c *Client) RemoveUser(ctx context.Context, name string) (api.MessageAnswer, error) {
 	return answer[api.MessageAnswer](ctx, c, call{method: http.MethodDelete, path: "/api/users/" + segment(name)})
 }

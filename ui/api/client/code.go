@@ -166,13 +166,13 @@ func (c *Client) send(ctx context.Context, path string, query url.Values, kind s
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode/100 != 2 {
-		return c.decode.problem(resp)
+		return problemOf(resp)
 	}
 	if out == nil {
 		_, err = io.Copy(io.Discard, io.LimitReader(resp.Body, maxAnswer))
 		return err
 	}
-	return c.decode.answer(resp.Body, out)
+	return decodeAnswer(resp.Body, out)
 }
 
 // patient returns a client that waits up to api.CodeTime for the response headers.

@@ -6,9 +6,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
-	"time"
 
-	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
 )
@@ -43,18 +41,8 @@ func (c *Client) submit(ctx context.Context, q call) (added api.Added, err error
 	if q.key == "" {
 		q.key = rand.Text()
 	}
-	if err = c.do(ctx, q); err != nil {
-		return added, err
-	}
-	// A node of an older release that lags or is stopping responds without the experiments. The key
-	// makes it safe to retry.
-	for try, began := 0, time.Now(); len(added.Experiments) == 0; try++ {
-		pause := retryPause(try, true)
-		if time.Since(began)+pause > c.retryFor || backoff.Sleep(ctx, pause) != nil || c.do(ctx, q) != nil {
-			return added, api.NewOutcomeUnknown(q.key, message.New("api.committed_not_applied"))
-		}
-	}
-	return added, nil
+	err = c.do(ctx, q)
+	return added, err
 }
 
 // Preview returns the experiments that Add would create, or the reason why it would fail.

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"net/http"
 
 	"github.com/deveronica/cvlab/ui/api"
@@ -13,14 +12,7 @@ const ownTokens = "/api/me/tokens"
 // CreateOwnToken creates a token for the caller, and needs no particular role. Like CreateToken, it
 // is not retried.
 func (c *Client) CreateOwnToken(ctx context.Context, r api.OwnTokenRequest) (api.NewToken, error) {
-	t, err := answer[api.NewToken](ctx, c, call{method: http.MethodPost, path: ownTokens, body: r, once: true})
-	restricted := r != api.OwnTokenRequest{}
-	if err != nil || !restricted || t.Role != "" {
-		return t, err
-	}
-	// An older node has created a token that allows more than was requested.
-	_, err = c.RevokeOwnToken(ctx, t.ID)
-	return api.NewToken{}, errors.Join(errors.New("this server cannot restrict a token's role or lifetime; omit them, or upgrade it"), err)
+	return answer[api.NewToken](ctx, c, call{method: http.MethodPost, path: ownTokens, body: r, once: true})
 }
 
 // OwnTokens lists the caller's valid tokens without their secrets.

@@ -90,7 +90,7 @@ func (c *Client) do(ctx context.Context, q call) error {
 	if q.out == nil {
 		_, err = io.Copy(io.Discard, io.LimitReader(resp.Body, maxAnswer))
 	} else {
-		err = c.decode.answer(resp.Body, q.out)
+		err = decodeAnswer(resp.Body, q.out)
 	}
 	if err == nil {
 		return nil
@@ -224,7 +224,7 @@ func (c *Client) tryOnce(ctx context.Context, e endpoint, q call, body []byte, s
 	}
 	if resp.StatusCode/100 != 2 {
 		defer resp.Body.Close()
-		return nil, c.decode.problem(resp)
+		return nil, problemOf(resp)
 	}
 	return resp, nil
 }
@@ -273,22 +273,11 @@ func encodeBody(v any) ([]byte, error) {
 	return data, nil
 }
 
-// decoder decodes responses and passes them to Options.Decoded. It may be nil.
-type decoder func(any)
-
-func (d decoder) unmarshal(data []byte, out any) error {
-	err := json.Unmarshal(data, out)
-	if err == nil && d != nil {
-		d(out)
-	}
-	return err
-}
-
-// problem converts a response without a 2xx status to an *Error, even if it is not from cvlab.
-func (d decoder) problem(resp *http.Response) *api.Error {
+// problemOf converts a response without a 2xx status to an *Error, even if it is not from cvlab.
+func problemOf(resp *http.Response) *api.Error {
 	data, err := io.ReadAll(io.LimitReader(resp.Body, 1<<20))
 	e := &api.Error{}
-	if err != nil || d.unmarshal(data, e) != nil || e.Title == "" {
+	if err != nil || json.Unmarshal(data, e) != nil || e.Title == "" {
 		e = api.NewError(resp.StatusCode, message.New("api.foreign_answer", "status", resp.Status), message.New("api.is_it_cvlab"))
 	}
 	e.Status = resp.StatusCode
@@ -297,11 +286,11 @@ func (d decoder) problem(resp *http.Response) *api.Error {
 	return e
 }
 
-// answer decodes a JSON response of at most maxAnswer bytes.
-func (d decoder) answer(body io.Reader, out any) error {
+// decodeAnswer decodes a JSON response of at most maxAnswer bytes.
+func decodeAnswer(body io.Reader, out any) error {
 	data, err := io.ReadAll(io.LimitReader(body, maxAnswer))
 	if err != nil {
 		return err
 	}
-	return d.unmarshal(data, out)
+	return json.Unmarshal(data, out)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/hex"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -27,11 +28,7 @@ func (c *Client) Metrics(ctx context.Context, id uint64, attempt, points int, ke
 // each, such as #2/val_acc for val_acc.
 func (c *Client) TrainingMetrics(ctx context.Context, id uint64, attempt, points int, keys ...string) (api.Metrics, error) {
 	q := url.Values{"points": {strconv.Itoa(points)}, "keys": keys, "attempt": {strconv.Itoa(attempt)}, "training": {"each"}}
-	m, err := Get[api.Metrics](ctx, c, api.QueuePath(id, "/metrics"), q)
-	if refusal, is := errors.AsType[*api.Error](err); is && refusal.Status == http.StatusBadRequest {
-		return c.Metrics(ctx, id, attempt, points, keys...) // older servers reject the parameter
-	}
-	return m, err
+	return Get[api.Metrics](ctx, c, api.QueuePath(id, "/metrics"), q)
 }
 
 // Checkpoints lists the newest published checkpoints of an experiment, newest first.
@@ -185,7 +182,7 @@ func (c *Client) LogTimes(ctx context.Context, id uint64, o LogOptions) (api.Log
 // final status when the experiment ends (or the attempt, if o.Attempt is set). If a server fails,
 // it resumes at the same position on another one. It stops if fn returns an error.
 func (c *Client) FollowLogs(ctx context.Context, id uint64, o LogOptions, fn func(LogPiece) error) (api.FinalStatus, error) {
-	f := follower{fn: fn, decode: c.decode}
+	f := follower{fn: fn}
 	q := call{method: http.MethodGet, path: api.QueuePath(id, "/logs"), query: o.values(), accept: "text/event-stream"}
 	err := c.stream(ctx, q, f.event)
 	if errors.Is(err, errStreamDone) {
@@ -195,9 +192,8 @@ func (c *Client) FollowLogs(ctx context.Context, id uint64, o LogOptions, fn fun
 }
 
 type follower struct {
-	fn     func(LogPiece) error
-	decode decoder
-	final  api.FinalStatus
+	fn    func(LogPiece) error
+	final api.FinalStatus
 }
 
 func (f *follower) event(e rawEvent) error {
@@ -207,7 +203,7 @@ func (f *follower) event(e rawEvent) error {
 	if into == nil {
 		return nil
 	}
-	if err := f.decode.unmarshal(e.data, into); err != nil {
+	if err := json.Unmarshal(e.data, into); err != nil {
 		return fmt.Errorf("decode %s event: %w", e.name, err)
 	}
 	switch e.name {

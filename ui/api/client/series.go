@@ -12,7 +12,6 @@ import (
 const valuesPerPage = 20_000
 
 // CompleteSeries replaces the points of a series that Metrics has downsampled by all of its values.
-// If the server is too old for that, the series is left unchanged and still has Min.
 func (c *Client) CompleteSeries(ctx context.Context, id uint64, attempt int, s *api.MetricSeries) error {
 	if s.Min == nil {
 		return nil
@@ -21,7 +20,7 @@ func (c *Client) CompleteSeries(ctx context.Context, id uint64, attempt int, s *
 	for uint64(len(steps)) < s.Count {
 		q := url.Values{"key": {s.Key}, "attempt": {strconv.Itoa(attempt)}, "points": {strconv.Itoa(valuesPerPage)}, "offset": {strconv.Itoa(len(steps))}}
 		m, err := Get[api.Metrics](ctx, c, api.QueuePath(id, "/metrics"), q)
-		if err != nil || len(m.Series) != 1 || m.Series[0].Min != nil || len(m.Series[0].Steps) == 0 {
+		if err != nil || len(m.Series) != 1 || len(m.Series[0].Steps) == 0 {
 			return err
 		}
 		steps, values = append(steps, m.Series[0].Steps...), append(values, m.Series[0].Values...)

@@ -131,7 +131,7 @@ class Run:
     tags = property(lambda self: list(self.data["tags"]))
     params = property(lambda self: dict(self.data["params"]), doc="The run's values for the keys that its sweep varies.")
     ended = property(lambda self: self.status in ENDED, doc="Whether the run has reached a final status.")
-    stalled = property(lambda self: bool((self.data.get("progress") or {}).get("stall")), doc="Whether the run has stopped making progress.")
+    stalled = property(lambda self: any(c["type"] == "stalled" for c in self.data.get("conditions", ())), doc="Whether the run has stopped making progress.")
     _path = property(lambda self: f"/api/queue/{self.id}")
     _names = property(lambda self: [name for name, v in self.data["metrics"].items() if "alias_of" not in v])
 
@@ -207,7 +207,8 @@ class Run:
         why = self.lab.request("GET", self._path + "/why")
         if why.get("paused"):
             return str(why["paused"]["reason"])
-        return str((why.get("stall") or why)["sentence"])
+        stalls = [c["message"] for c in why.get("conditions", ()) if c["type"] == "stalled"]
+        return str(stalls[0] if stalls else why["sentence"])
 
     def stacks(self, attempt: Optional[int] = None) -> Dict[str, Any]:
         """Returns the Python stacks of the run's processes, or those saved when it stalled."""

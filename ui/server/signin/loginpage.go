@@ -187,7 +187,7 @@ func signInTemplate() *template.Template {
 <button class="main">{{.Text.in}}</button>
 <p class="muted small">{{.Text.where}} <code>cvlab user invite NAME</code></p>
 <p class="muted small">{{.Text.or}}</p>
-<p class="small"><a href="/help/sharing#invite-a-colleague">{{.Text.help}}</a></p>{{end}}</form>{{end}}
+<p class="small"><a href="/help/users#invite-a-user">{{.Text.help}}</a></p>{{end}}</form>{{end}}
 </main></body></html>
 {{define "copy"}}<button type="button" hidden aria-live="polite" data-copied="{{.Text.copied}}">{{.Text.copy}}</button>{{end}}`))
 }

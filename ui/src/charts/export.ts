@@ -25,7 +25,7 @@ async function readPages(source: string): Promise<Points[]> {
     if (!page) throw new Error("the series no longer exists");
     pages.push(page);
     offset += page.steps?.length ?? 0;
-    if (!page.steps?.length || page.min || offset >= page.count) return pages; // a node of an earlier release merges values
+    if (!page.steps?.length || offset >= page.count) return pages;
   }
 }
 

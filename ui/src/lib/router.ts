@@ -1,22 +1,7 @@
 import { signal } from "@preact/signals";
 
-/** Addresses of earlier releases, and where their content is now. */
-const moved: Record<string, string> = {
-  "/settings/people": "/settings/users",
-  "/settings/limits": "/settings/users",
-  "/settings/machines": "/?details=1",
-};
-
-/** Returns the browser's address, after redirecting one that has moved. */
-function current(): URL {
-  const url = new URL(moved[location.pathname] ?? location.href, location.href);
-  if (url.searchParams.get("tab") === "charts") url.searchParams.delete("tab");
-  if (url.href !== location.href) history.replaceState(history.state, "", url);
-  return url;
-}
-
 /** Where the browser is. The URL is the state: what a reload or a colleague should see again stands in it. */
-export const place = signal(current());
+export const place = signal(new URL(location.href));
 
 const fresh = () => Math.random().toString(36).slice(2);
 
@@ -31,7 +16,7 @@ export function go(to: string, replace = false): void {
   const next = new URL(to, location.href);
   if (replace) history.replaceState(entry(), "", next);
   else history.pushState(fresh(), "", next);
-  place.value = current();
+  place.value = new URL(location.href);
 }
 
 /** Sets or removes (null, "") parameters of the query. */
@@ -46,7 +31,7 @@ export function setQuery(changes: Record<string, string | null>, replace = true)
 
 /** Follows links and the browser's own buttons; called once. */
 export function listen(): void {
-  addEventListener("popstate", () => (place.value = current()));
+  addEventListener("popstate", () => (place.value = new URL(location.href)));
   addEventListener("click", (e) => {
     const link = (e.target as Element).closest?.("a");
     if (!link || e.defaultPrevented || e.button !== 0 || e.metaKey || e.ctrlKey || e.shiftKey || e.altKey) return;

@@ -88,7 +88,7 @@ export function Rules({ project, example, done, close }: { project: string; exam
         <label>{rt("rules.rule")}
           <input ref={field} name="rule" autofocus spellcheck={false} autocomplete="off" placeholder="mAP@all = {val/mAP}" value={rule} onInput={(e) => setRule(e.currentTarget.value)} />
         </label>
-        <p class="muted small">{rt("rules.syntax", { name: "{val/mAP}", epoch: "{epoch}", step: "{step}" })} <a href="/help/rules">{rt("rules.examples")}</a></p>
+        <p class="muted small">{rt("rules.syntax", { name: "{val/mAP}", epoch: "{epoch}", step: "{step}" })} <a href="/help/results#reading-rules">{rt("rules.examples")}</a></p>
         {stored.answer?.personal && <p class="muted small">{rt("rules.personal")}</p>}
         <div role="status">{error ? <Refusal error={error} silent={t("act.silent")} /> : preview && <Matches preview={preview} />}</div>
         {preview?.metric && (

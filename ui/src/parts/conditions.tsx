@@ -10,6 +10,12 @@ export function ConditionText({ of: c }: { of: Condition }) {
   return <span class={c.severity === "info" ? "" : "warn"} title={c.remedy && said(c, "remedy")}><Said of={c} field="message" /></span>;
 }
 
+/** Why a pending experiment is in the queue again, to precede other text in a row. That is an outage until the next attempt starts. */
+export function Requeue({ of: e }: { of: Experiment }) {
+  const c = e.conditions?.find((x) => x.type === "requeued" || (x.type === "outage" && x.severity === "warning"));
+  return c ? <><ConditionText of={c} /> · </> : null;
+}
+
 /** The types that a row shows in its own way or leaves to the run's page. */
 const notInRows = ["requeued", "restart", "outage", "loader_wait"];
 

@@ -21,8 +21,6 @@ type Maybe = Estimate | null | undefined;
 /** Returns the milliseconds until an estimate, or null if it has no time. */
 function untilOf(e: Maybe): number | null {
   if (!e || e.overrun) return null;
-  // An older leader sends only seconds.
-  if (!(Date.parse(e.at) > 0)) return e.seconds * 1000;
   return now.value > Date.parse(e.latest ?? e.at) + grace ? null : Date.parse(e.at) - now.value;
 }
 

@@ -85,7 +85,7 @@ export function SearchStatus({ sweep, action: Action }: { sweep: number; action:
         </div>
         <p class="muted">
           {s.best && <><a href={`/runs/${s.best.id}`}>{t("trials.best", { id: s.best.id, metric: s.metric, value: value(s.best.value) })}</a><Flag of={s.best} />{" · "}</>}
-          <a href="/help/search">{t("trials.help")}</a>
+          <a href="/help/sweeps#search">{t("trials.help")}</a>
         </p>
       </details>
       <Action of={s} changed={again} />

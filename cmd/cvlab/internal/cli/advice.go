@@ -30,7 +30,7 @@ func Advice(err error) string {
 	} else if own, ok := errors.AsType[*message.Error](err); ok {
 		place = own.Help()
 	} else if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
-		place = "sharing#certificates"
+		place = "cluster#certificates"
 	}
 	if place != "" {
 		text += "\nLearn more: cvlab help " + place
@@ -105,7 +105,7 @@ func (env *Env) Explain(err error) string {
 	if text := env.explainLocalNode(err); text != "" {
 		return text
 	}
-	return env.errorText(err) + Advice(err)
+	return err.Error() + Advice(err)
 }
 
 // explainLocalNode tells a user without credentials that this machine's node belongs to another
@@ -145,9 +145,6 @@ func (env *Env) explainLocalNode(err error) string {
 func ExitCode(err error) int {
 	if own, ok := errors.AsType[*exitcode.Error](err); ok {
 		return own.Code
-	}
-	if local.IsOptionError(err) {
-		return exitcode.Usage
 	}
 	if errors.Is(err, api.ErrUnreachable) {
 		return exitcode.Unreachable

@@ -79,7 +79,7 @@ func MaxArgs(n int) cobra.PositionalArgs { return RangeArgs(0, n, "") }
 // NoArgs accepts no arguments.
 func NoArgs(cmd *cobra.Command, args []string) error {
 	if len(args) > 0 && cmd.HasSubCommands() {
-		return UnknownCommand(cmd, args[0])
+		return UnknownCommand(cmd, args)
 	}
 	return MaxArgs(0)(cmd, args)
 }

@@ -82,7 +82,7 @@ func (env *Env) ClientOptions() (client.Options, error) {
 	if here, err := local.ReadRunning(t.dir); err == nil {
 		t.here = here
 	}
-	o := client.Options{Decoded: env.RenderFromCatalog}
+	var o client.Options
 	if env.old != nil {
 		o.Stale = env.old.tell
 	}

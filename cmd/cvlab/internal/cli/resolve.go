@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -119,24 +118,12 @@ func (env *Env) lookUp(ctx context.Context, name string) (matches, error) {
 	}
 	m := matches{c: c, name: name, query: api.QueueQuery{Name: name, Text: NameSearch(name), Limit: namesPerLookup}}
 	page, err := c.Queue(ctx, m.query)
-	if rejected, ok := errors.AsType[*api.Error](err); ok && rejected.Status == http.StatusBadRequest {
-		// An older node supports only Text, which also matches longer names.
-		m.query.Name = ""
-		page, err = c.Queue(ctx, m.query)
-	}
-	if err != nil {
-		return m, err
-	}
-	m.list = slices.DeleteFunc(slices.Clone(page.Experiments), func(e api.Experiment) bool { return e.Name != name })
-	switch {
-	case page.Next == "":
-		m.total = len(m.list)
-	case m.query.Name != "" && len(m.list) == len(page.Experiments):
+	m.list = page.Experiments
+	m.total = len(m.list)
+	if page.Next != "" {
 		m.total = count(page)
-	default:
-		return m, fmt.Errorf("%s runs an older cvlab that cannot look up a name as common as %q\nUse the run's ID, or upgrade that machine", c.URL(), name)
 	}
-	return m, nil
+	return m, err
 }
 
 // NameSearch returns a search query that matches at least the names that contain text.

@@ -22,16 +22,15 @@ import (
 
 // history serves a list of experiments, newest first, and counts the ones that it sends.
 type history struct {
-	t     *testing.T
-	older bool // rejects the parameter name
-	all   []api.Experiment
-	sent  atomic.Int64
+	t    *testing.T
+	all  []api.Experiment
+	sent atomic.Int64
 }
 
 // newHistory returns experiments 1 to 7, then sweeps of 300 each that start at 8, 308 and 608.
-func newHistory(t *testing.T, older bool) (*Env, *history) {
+func newHistory(t *testing.T) (*Env, *history) {
 	clitest.AtHome(t)
-	h := &history{t: t, older: older}
+	h := &history{t: t}
 	add := func(name string, sweep *uint64) {
 		h.all = append(h.all, api.Experiment{ID: uint64(len(h.all) + 1), Name: name, User: "ana", Status: fsm.Completed, Sweep: sweep})
 	}
@@ -59,9 +58,6 @@ func (h *history) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case r.URL.Path == "/api/sweeps":
 		response = api.SweepsAnswer{Sweeps: []api.Sweep{{ID: 40, Name: "template"}}}
-	case h.older && q.Has("name"):
-		w.WriteHeader(http.StatusBadRequest)
-		response = api.Error{Status: http.StatusBadRequest, Detail: "unknown parameter"}
 	default:
 		part := strings.Trim(strings.TrimPrefix(q.Get("text"), "name:"), `"`)
 		found := slices.DeleteFunc(slices.Clone(h.all), func(e api.Experiment) bool {
@@ -91,39 +87,34 @@ func result(ids []uint64, err error) string {
 }
 
 func TestExperimentNames(t *testing.T) {
-	for _, older := range []bool{false, true} {
-		env, h := newHistory(t, older)
-		for arg, want := range map[string]string{
-			"base":           "[1]",
-			"3,baseline,5-6": "[3 2 5 6]",
-			"2024":           "[2024]",
-			"name:2024":      "[5]",
-			"lr=1,bs=8":      "[6]",
-			`say "hi"`:       "[7]",
-			"twin":           `exit 2: 2 runs are named "twin". Use an ID instead: 4 completed twin (ana`,
-			"base,twin":      `exit 2: 2 runs are named "twin"`,
-			"basel":          `exit 2: No run is named "basel". Similar names: 2 completed baseline`,
-			"nothing":        `exit 2: No run is named "nothing". List runs with: cvlab queue --all`,
-			"base,":          `exit 2: Invalid run ID ""`,
-			"name:":          `exit 2: Invalid run ID "name:"`,
-		} {
-			if got := result(env.ExperimentIDs(t.Context(), []string{arg})); !strings.HasPrefix(got, want) {
-				t.Errorf("older=%v, %s: got %s, want %s", older, arg, got, want)
-			}
+	env, h := newHistory(t)
+	for arg, want := range map[string]string{
+		"base":           "[1]",
+		"3,baseline,5-6": "[3 2 5 6]",
+		"2024":           "[2024]",
+		"name:2024":      "[5]",
+		"lr=1,bs=8":      "[6]",
+		`say "hi"`:       "[7]",
+		"twin":           `exit 2: 2 runs are named "twin". Use an ID instead: 4 completed twin (ana`,
+		"base,twin":      `exit 2: 2 runs are named "twin"`,
+		"basel":          `exit 2: No run is named "basel". Similar names: 2 completed baseline`,
+		"nothing":        `exit 2: No run is named "nothing". List runs with: cvlab queue --all`,
+		"base,":          `exit 2: Invalid run ID ""`,
+		"name:":          `exit 2: Invalid run ID "name:"`,
+	} {
+		if got := result(env.ExperimentIDs(t.Context(), []string{arg})); !strings.HasPrefix(got, want) {
+			t.Errorf("%s: got %s, want %s", arg, got, want)
 		}
-		h.sent.Store(0)
-		want := `exit 2: 600 runs are named "again"`
-		if older {
-			want = "exit 1: " + env.Server + " runs an older cvlab"
-		}
-		if got := result(env.ExperimentIDs(t.Context(), []string{"again"})); !strings.HasPrefix(got, want) || h.sent.Load() > namesPerLookup {
-			t.Errorf("older=%v: got %s after reading %d experiments, want %s", older, got, h.sent.Load(), want)
-		}
+	}
+	h.sent.Store(0)
+	want := `exit 2: 600 runs are named "again"`
+	if got := result(env.ExperimentIDs(t.Context(), []string{"again"})); !strings.HasPrefix(got, want) || h.sent.Load() > namesPerLookup {
+		t.Errorf("got %s after reading %d experiments, want %s", got, h.sent.Load(), want)
 	}
 }
 
 func TestSweepNames(t *testing.T) {
-	env, _ := newHistory(t, false)
+	env, _ := newHistory(t)
 	for arg, want := range map[string]string{
 		"grid":     "[8]",
 		"template": "[40]",
@@ -137,7 +128,7 @@ func TestSweepNames(t *testing.T) {
 }
 
 func TestNamesInFlags(t *testing.T) {
-	env, h := newHistory(t, false)
+	env, h := newHistory(t)
 	parse := func(line string) (after []uint64, sweep uint64, err error) {
 		cmd := &cobra.Command{}
 		cmd.SetContext(t.Context())

@@ -51,17 +51,6 @@ func (env *Env) WithID(do func(cmd *cobra.Command, id uint64, args []string) err
 	}
 }
 
-// ConnectedWithID combines Connected and WithID.
-func (env *Env) ConnectedWithID(do func(ctx context.Context, c *client.Client, id uint64) error) RunE {
-	return env.WithID(func(cmd *cobra.Command, id uint64, _ []string) error {
-		c, err := env.Connect()
-		if err != nil {
-			return err
-		}
-		return do(cmd.Context(), c, id)
-	})
-}
-
 // ExperimentCommand returns a command that requests information about one experiment.
 func ExperimentCommand[T any](env *Env, use, short string, ask func(ctx context.Context, c *client.Client, id uint64) (T, error), render func(ios *term.IO, id uint64, answer T) error) *cobra.Command {
 	return &cobra.Command{

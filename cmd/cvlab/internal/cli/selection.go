@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"errors"
-	"net/http"
 	"os"
 	"regexp"
 	"slices"
@@ -123,7 +122,7 @@ func (s *Selection) Resolve(ctx context.Context, args []string) (Runs, error) {
 	if r.Text = strings.TrimSpace(strings.Join(filters, " ")); r.Text != "" {
 		r.Zone = LocalZone()
 	}
-	if s.mine || s.user == api.Myself { // older nodes need the name
+	if s.mine || s.user == api.Myself {
 		r.User, err = s.env.userName(ctx)
 	}
 	return r, err
@@ -200,10 +199,6 @@ func (r Runs) List(ctx context.Context, c *client.Client) ([]api.Experiment, err
 		q.IDs = nil
 	}
 	all, err := EveryPage(ctx, c, q)
-	if rejected, ok := errors.AsType[*api.Error](err); ok && rejected.Status == http.StatusBadRequest && q.IDs != nil {
-		q.IDs = nil // an older node cannot list by ID
-		all, err = EveryPage(ctx, c, q)
-	}
 	if len(r.IDs) == 0 {
 		return all.Experiments, err
 	}

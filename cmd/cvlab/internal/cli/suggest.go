@@ -10,21 +10,29 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
-	"github.com/deveronica/cvlab/cmd/cvlab/internal/help"
 	"github.com/deveronica/cvlab/fsm/spec"
 )
 
 // maxSuggestions is the number of commands that an error offers.
 const maxSuggestions = 3
 
-// UnknownCommand returns the error for a word that is not a subcommand of cmd.
-func UnknownCommand(cmd *cobra.Command, word string) error {
-	aboutRuns := !cmd.HasParent() || cmd.Name() == "runs"
-	if advice := taskAdvice(strings.ToLower(word)); advice != "" && aboutRuns {
+// UnknownCommand returns the error for arguments of which the first is not a subcommand of cmd.
+func UnknownCommand(cmd *cobra.Command, args []string) error {
+	word := args[0]
+	if advice := taskAdvice(strings.ToLower(word)); advice != "" && !cmd.HasParent() {
 		return exitcode.Usagef("Unknown command %q. %s", word, advice)
 	}
 	advice := "See " + cmd.CommandPath() + " --help"
 	meant := suggestions(cmd, strings.ToLower(word))
+	if cmd.HasParent() {
+		if elsewhere := search(cmd.Root(), named(word)); len(meant) == 0 && len(elsewhere) == 1 {
+			meant = []string{"cvlab " + elsewhere[0]}
+		}
+	} else if len(args) > 1 && len(search(cmd, named(word))) == 0 {
+		if verb := search(cmd, named(args[1])); len(verb) == 1 { // the first word may be a wrong noun
+			meant = verb
+		}
+	}
 	if len(meant) > 0 {
 		advice = "Did you mean " + strings.Join(meant, " or ") + "?"
 	}
@@ -88,30 +96,33 @@ func suggestions(cmd *cobra.Command, word string) []string {
 			return c.Parent() == cmd && len(word) > 1 && strings.HasPrefix(c.Name(), word)
 		},
 		func(c *cobra.Command) bool { return c.Parent() == cmd && isTypo(word, c.Name()) },
+		func(c *cobra.Command) bool { return isTypo(word, c.Name()) },
 	} {
-		var found []string
-		var visit func(parent *cobra.Command)
-		visit = func(parent *cobra.Command) {
-			for _, c := range parent.Commands() {
-				if c.Hidden {
-					continue
-				}
-				path := c.CommandPath()
-				if !cmd.HasParent() {
-					path = help.Canonical(c)
-				}
-				path = strings.TrimPrefix(path, cmd.CommandPath()+" ")
-				if matches(c) && !slices.Contains(found, path) {
-					found = append(found, path)
-				}
-				visit(c)
-			}
-		}
-		if visit(cmd); len(found) > 0 {
+		if found := search(cmd, matches); len(found) > 0 {
 			return found[:min(len(found), maxSuggestions)]
 		}
 	}
 	return nil
+}
+
+// search returns the paths, relative to parent, of the visible commands below it that match.
+func search(parent *cobra.Command, matches func(*cobra.Command) bool) (paths []string) {
+	for _, c := range parent.Commands() {
+		if c.Hidden {
+			continue
+		}
+		if matches(c) {
+			paths = append(paths, c.Name())
+		}
+		for _, path := range search(c, matches) {
+			paths = append(paths, c.Name()+" "+path)
+		}
+	}
+	return paths
+}
+
+func named(name string) func(*cobra.Command) bool {
+	return func(c *cobra.Command) bool { return c.Name() == name }
 }
 
 // isSynonym reports whether two verbs mean the same under any noun.
@@ -148,11 +159,11 @@ func FlagError(cmd *cobra.Command, err error) error {
 	}
 	// The flag probably belongs to a misspelled command.
 	if args := cmd.Flags().Args(); len(args) > 0 && cmd.HasSubCommands() && (!cmd.HasParent() || cmd.ValidateArgs(args[:1]) != nil) {
-		return UnknownCommand(cmd, args[0])
+		return UnknownCommand(cmd, args)
 	}
 	word := strings.ToLower(unknown.GetSpecifiedName())
 	if instead := kitFlags[word]; instead != "" && (!cmd.HasParent() || cmd.Flags().Lookup("client-only") != nil) {
-		return exitcode.Usagef("--%s is a flag of cvlab-kit's app.py. %s\nLearn more: cvlab help from-cvlab-kit", word, instead)
+		return exitcode.Usagef("--%s is a flag of cvlab-kit's app.py. %s\nLearn more: cvlab help migration#from-cvlab-kit", word, instead)
 	}
 	if (word == "all" || word == "a") && cmd.Flag("mine") != nil {
 		return exitcode.Usagef("%w. %s", err, selectAllHint)
@@ -162,6 +173,11 @@ func FlagError(cmd *cobra.Command, err error) error {
 	}
 	if (word == "machine" || word == "node") && cmd.Flag("device") != nil {
 		return exitcode.Usagef("%w. Choose a machine with --device MACHINE, or their number with --machines", err)
+	}
+	for _, o := range spec.Options() { // a config key may differ from its flag
+		if o.Key == word && o.Flag != word && cmd.Flag(o.Flag) != nil {
+			return exitcode.Usagef("%w. Did you mean --%s? See %s --help", err, o.Flag, cmd.CommandPath())
+		}
 	}
 	var typos, longer []string
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {

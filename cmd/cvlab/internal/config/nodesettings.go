@@ -95,7 +95,7 @@ func (s Setting) Meaning() message.Message {
 
 // Help returns the help text of the setting's flag.
 func (s Setting) Help() string {
-	text := s.Meaning().In(message.English)
+	text := s.Meaning().String()
 	if s.Variable != "" {
 		text += " (" + s.Variable + ")"
 	}

@@ -21,7 +21,7 @@ import (
 // the journal, which is persistent and readable by others.
 func printBanner(ctx context.Context, ios *term.IO, n *node.Node, pages bool) error {
 	err := n.WaitForLeader(ctx, func(m message.Message) {
-		fmt.Fprintf(ios.Stderr, "cvlab: %s\n", term.PlainLines(m.In(message.English)))
+		fmt.Fprintf(ios.Stderr, "cvlab: %s\n", term.PlainLines(m.String()))
 	})
 	if err != nil {
 		return nil // the node is exiting and reports the cause itself
@@ -39,11 +39,11 @@ func printBanner(ctx context.Context, ios *term.IO, n *node.Node, pages bool) er
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "\ncluster  %s\n", w.Cluster)
-	fmt.Fprintf(&b, "%-8s %s\n", ios.Text("cli.label_machine"), w.Node)
-	fmt.Fprintf(&b, "GPUs     %s\n", w.GPUs.In(ios.Wording()))
-	fmt.Fprintf(&b, "accounts %s\n", local.SudoPath(w.Accounts.In(ios.Wording())))
+	fmt.Fprintf(&b, "machine  %s\n", w.Node)
+	fmt.Fprintf(&b, "GPUs     %s\n", w.GPUs)
+	fmt.Fprintf(&b, "accounts %s\n", local.SudoPath(w.Accounts.String()))
 	if !w.Unable.IsZero() {
-		fmt.Fprintf(&b, "warning  this machine %s\n", term.PlainLines(w.Unable.In(ios.Wording())))
+		fmt.Fprintf(&b, "warning  this machine %s\n", term.PlainLines(w.Unable.String()))
 	}
 	switch w.Invitation {
 	case nil:

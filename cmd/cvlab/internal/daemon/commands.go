@@ -27,10 +27,17 @@ func guardUpgradeCommand(env *cli.Env) *cobra.Command {
 	}
 }
 
-// Commands returns the commands that run this machine's node or change its data.
+// Commands returns the commands that run this machine's node.
 func Commands(env *cli.Env) []*cobra.Command {
-	return []*cobra.Command{
-		upCommand(env), joinCommand(env), leaveCommand(env), devCommand(env.IO),
-		restoreCommand(env), recoverCommand(env), resetIdentityCommand(env), guardUpgradeCommand(env),
-	}
+	return []*cobra.Command{upCommand(env), joinCommand(env), devCommand(env.IO), guardUpgradeCommand(env)}
+}
+
+// MembershipCommands returns the subcommands of "cvlab machine" that act on this machine.
+func MembershipCommands(env *cli.Env) []*cobra.Command {
+	return []*cobra.Command{leaveCommand(env), resetIdentityCommand(env)}
+}
+
+// RecoveryCommands returns the subcommands of "cvlab admin" that rebuild a cluster on this machine.
+func RecoveryCommands(env *cli.Env) []*cobra.Command {
+	return []*cobra.Command{restoreCommand(env), recoverCommand(env)}
 }

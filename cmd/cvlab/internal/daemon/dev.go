@@ -70,7 +70,7 @@ func dev(ctx context.Context, ios *term.IO, f devFlags) (err error) {
 		}
 		err = errors.Join(err, rmtree.Remove(dir))
 	}()
-	fmt.Fprintln(ios.Stdout, ios.Text("cli.dev_starting", "count", f.nodes, "gpus", f.gpus))
+	fmt.Fprintf(ios.Stdout, "Starting %d machines with %d simulated GPUs each…\n", f.nodes, f.gpus)
 	began := time.Now()
 	if err := cluster.start(ctx, f.nodes); err != nil {
 		return cluster.explain(err)
@@ -155,7 +155,7 @@ func (w *watcher) show(list []api.Experiment) error {
 			}
 			if w.said[e.ID] != now {
 				w.said[e.ID] = now
-				fmt.Fprintf(w.ios.Stdout, "%s  %s %s  %s\n", time.Now().Format(time.TimeOnly), w.ios.Text("cli.label_run"), now, display.Params(e.Params))
+				fmt.Fprintf(w.ios.Stdout, "%s  run %s  %s\n", time.Now().Format(time.TimeOnly), now, display.Params(e.Params))
 			}
 		}
 		return nil
@@ -163,7 +163,7 @@ func (w *watcher) show(list []api.Experiment) error {
 	t := term.NewTable(w.ios.Stdout, "ID", "NAME", "STATUS", "MACHINE", "SINCE")
 	t.OneLine = true // a wrapped line would not be erased
 	for _, e := range list {
-		t.Row(term.ID(e.ID), display.NameOn(t.To, e), display.Status(e), display.Where(e), display.Since(e, time.Now()))
+		t.Row(term.ID(e.ID), display.Label(e), display.Status(e), display.Where(e), display.Since(e, time.Now()))
 	}
 	lines := t.Lines()
 	w.erase()
@@ -189,7 +189,7 @@ func printResults(ios *term.IO, list []api.Experiment) error {
 		return -1
 	}
 	best := slices.MaxFunc(list, func(a, b api.Experiment) int { return cmp.Compare(accuracy(a), accuracy(b)) })
-	t := term.NewTable(ios.Stdout, "ID", "PARAMETERS", "STATUS", ios.Text("cli.column_machine"), "DURATION", "BEST ACCURACY", "")
+	t := term.NewTable(ios.Stdout, "ID", "PARAMETERS", "STATUS", "MACHINE", "DURATION", "BEST ACCURACY", "")
 	for _, e := range list {
 		took := "-"
 		score := "-"

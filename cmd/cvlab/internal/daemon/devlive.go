@@ -30,7 +30,7 @@ func (d *devCluster) live(ctx context.Context, ios *term.IO, c *client.Client) e
 	if err := d.submitDemo(ctx, c); err != nil {
 		return err
 	}
-	fmt.Fprintf(ios.Stdout, "\n%s\n", ios.Text("cli.dev_queued"))
+	fmt.Fprintln(ios.Stdout, "\nYou and three demo accounts now have several minutes of runs queued.\nOne of yours fails on purpose. Open the link above to follow them.")
 	if last := d.nodes[len(d.nodes)-1]; len(d.nodes) >= 3 {
 		fmt.Fprintf(ios.Stdout, "To crash %s, run: kill -9 %d   (its runs are requeued after 90 s)\n", last.name, last.Process.Process.Pid)
 	}

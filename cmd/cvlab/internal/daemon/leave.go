@@ -107,7 +107,7 @@ func leave(ctx context.Context, env *cli.Env, d machines.Departure, now bool) er
 		return fmt.Errorf("%s was removed from the cluster, but %s still contains the cluster's files\nDelete the directory before you start cvlab on it again", name, l.dir)
 	}
 	env.Hint("The machine's run files, datasets and environments stay in %s. Check cvlab storage on another machine before you delete it", l.dir)
-	return env.Done(answer, "%s", env.Text("cli.leave_done", "node", name, "cluster", status.Name))
+	return env.Done(answer, "%s has left %s and cvlab has stopped. Next: cvlab up (new cluster), cvlab join HOST (another cluster) or cvlab uninstall (remove the service)", name, status.Name)
 }
 
 // ownNode finds the node that runs on this machine's data directory; another one cannot be made to
@@ -175,7 +175,7 @@ func refuseLeft(dir string, newCluster bool) error {
 func lastWords(ios *term.IO, err error, dir string) error {
 	switch {
 	case errors.Is(err, node.ErrLeft):
-		fmt.Fprintf(ios.Stdout, "%s, and %s was reset\n", ios.Text("cli.leave_left"), dir)
+		fmt.Fprintf(ios.Stdout, "This machine has left its cluster, and %s was reset\n", dir)
 		if os.Getenv("NOTIFY_SOCKET") != "" {
 			return &exitcode.Error{Code: exitcode.Left}
 		}

@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -99,7 +100,7 @@ func recovered(r *repair.Recovered) map[string]any {
 
 func printRecovery(ios *term.IO, r *repair.Recovered) {
 	fmt.Fprintf(ios.Stdout, "cluster   %s (%s), epoch %d after recovery\n", term.Plain(r.Name), r.Cluster, r.Epoch)
-	fmt.Fprintln(ios.Stdout, ios.Text("cli.recover_log", "entry", r.Last, "term", r.Term, "time", r.Time.Local().Format(time.DateTime)))
+	fmt.Fprintf(ios.Stdout, "this machine has a log up to entry %d of term %d, written at %s\n", r.Last, r.Term, r.Time.Local().Format(time.DateTime))
 	for _, x := range r.Lost {
 		fmt.Fprintf(ios.Stdout, "lost      %s\n", term.Plain(x))
 	}
@@ -112,11 +113,11 @@ func printRecovery(ios *term.IO, r *repair.Recovered) {
 		switch {
 		case peer.Err != nil:
 			away = true
-			says = ios.Text("cli.recover_offline", "error", peer.Err.Error())
+			says = fmt.Sprintf("is offline (%s); if its disk is intact, start it first", peer.Err)
 		case len(r.Against) == 0:
 			says += ", and will rejoin the recovered cluster"
 			if peer.Running > 0 {
-				says += " with " + ios.Text("cli.run_count", "count", peer.Running)
+				says += " with " + term.Count(peer.Running, "run")
 			}
 		}
 		fmt.Fprintf(ios.Stdout, "member    %s %s\n", term.Plain(peer.Name), term.Plain(says))
@@ -125,7 +126,7 @@ func printRecovery(ios *term.IO, r *repair.Recovered) {
 		fmt.Fprintln(ios.Stdout, "No other machine is reachable. Make sure that they are powered off and that this machine is not just disconnected: machines that are still working without it would have to stop")
 	}
 	if away {
-		fmt.Fprintln(ios.Stdout, ios.Text("cli.recover_may_be_lost", "time", r.Time.Local().Format(time.DateTime)))
+		fmt.Fprintf(ios.Stdout, "may be lost: changes that the offline machines acknowledged after %s; entries that were in flight at that time count as acknowledged\n", r.Time.Local().Format(time.DateTime))
 	}
 	for _, x := range r.Against {
 		fmt.Fprintf(ios.Stdout, "refused   %s\n", term.Plain(x))
@@ -154,7 +155,7 @@ func resetIdentityCommand(env *cli.Env) *cobra.Command {
 				if err := repair.KeepIdentity(dir, os.Getenv(testMachine)); err != nil {
 					return err
 				}
-				return env.Done(map[string]any{"kept": true}, "%s. %s", env.Text("cli.identity_kept"), local.SudoPath("Start it with: sudo cvlab install, or cvlab up without a service"))
+				return env.Done(map[string]any{"kept": true}, "Kept the identity for this machine. %s", local.SudoPath("Start it with: sudo cvlab install, or cvlab up without a service"))
 			}
 			kept, err := startAnew(cmd.Context(), env.IO, dir, yes, false)
 			if err != nil {
@@ -163,7 +164,7 @@ func resetIdentityCommand(env *cli.Env) *cobra.Command {
 			if kept == "" {
 				return env.Done(map[string]any{"reset": false}, "Nothing to reset: %s contains no cluster", dir)
 			}
-			return env.Done(map[string]any{"reset": true, "files": kept}, "%s", env.Text("cli.identity_reset", "dir", kept))
+			return env.Done(map[string]any{"reset": true, "files": kept}, "Reset the machine's identity and moved its files to %s. Join a cluster with: cvlab join HOST", kept)
 		},
 	}
 	c.Flags().BoolVar(&keep, "keep", false, "keep the identity, because this is the same machine with new hardware")
@@ -238,7 +239,7 @@ func restored(ios *term.IO, r *recovery.Recovery) error {
 	}
 	text := fmt.Sprintf("Restored cluster %s as of %s", r.Name, r.Time.Local().Format(time.DateTime))
 	if len(others) > 0 {
-		text += "\n" + ios.Text("cli.restore_rejoin", "nodes", others)
+		text += fmt.Sprintf("\nRejoin its machines with cvlab join HOST --as-new, or remove them with cvlab machine remove MACHINE --it-is-off (%s)", strings.Join(others, ", "))
 	}
 	for _, s := range r.LostSecrets() {
 		text += "\n" + setAgain(s).String()

@@ -19,6 +19,7 @@ import (
 	"github.com/deveronica/cvlab/cluster"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/config"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/local"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -134,6 +135,9 @@ func runOnce(ctx context.Context, ios *term.IO, o node.Options, withParent bool,
 	}
 	opener := node.Opener{Options: o, Say: func(sentence string) { fmt.Fprintf(ios.Stderr, "cvlab: %s\n", term.PlainLines(sentence)) }}
 	n, err := opener.Open(ctx)
+	if errors.Is(err, node.ErrOption) {
+		return &exitcode.Error{Code: exitcode.Usage, Err: err}
+	}
 	if err != nil {
 		return err
 	}
@@ -186,7 +190,7 @@ func JoinRunning(ctx context.Context, ios *term.IO, f *config.NodeFlags, dir, pe
 		if err := c.JoinOther(ctx, peer, ""); err != nil {
 			return true, fmt.Errorf("cvlab is already running here (PID %d) as a member of %s: %w", here.PID, before.Name, err)
 		}
-		fmt.Fprintln(ios.Stdout, ios.Text("cli.join_reached", "pid", here.PID, "peer", peer))
+		fmt.Fprintf(ios.Stdout, "The running cvlab process (PID %d) has reached %s and is notifying the other members\n", here.PID, peer)
 		return true, nil
 	}
 	token, err := JoinToken(ctx, ios, f)
@@ -215,7 +219,7 @@ func JoinRunning(ctx context.Context, ios *term.IO, f *config.NodeFlags, dir, pe
 	if why := datadir.ReadJoinError(dir); why != "" {
 		return true, errors.New(strings.TrimSpace(why))
 	}
-	fmt.Fprintln(ios.Stdout, ios.Text("cli.join_done", "pid", here.PID, "peer", peer))
+	fmt.Fprintf(ios.Stdout, "The running cvlab process (PID %d) has joined the cluster of %s\n", here.PID, peer)
 	return true, nil
 }
 

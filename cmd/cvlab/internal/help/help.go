@@ -16,33 +16,24 @@ const (
 	orderKey     = "help.order"
 	groupKey     = "help.group"
 	everydayKey  = "help.everyday"
-	canonicalKey = "help.canonical"
+	namesOnlyKey = "help.namesonly." // followed by the title of a group
 )
 
-// Group lists commands of parent under a title, in the given order.
+// Group lists commands under a title in the help of parent, in the given order. It adds those that
+// have no parent yet.
 func Group(parent *cobra.Command, title string, commands ...*cobra.Command) {
 	parent.AddGroup(&cobra.Group{ID: title, Title: title})
 	for i, c := range commands {
+		if !c.HasParent() {
+			parent.AddCommand(c)
+		}
 		c.GroupID = title
 		annotate(c, orderKey, strconv.Itoa(i))
 	}
 }
 
-// Prefer records that the manual uses canonical in place of other. The first such record counts.
-func Prefer(canonical, other *cobra.Command) {
-	annotate(other, canonicalKey, cmp.Or(other.Annotations[canonicalKey], Canonical(canonical)))
-}
-
-// Canonical returns the path by which the manual refers to a command.
-func Canonical(c *cobra.Command) string {
-	if path := c.Annotations[canonicalKey]; path != "" {
-		return path
-	}
-	if !c.HasParent() {
-		return c.CommandPath()
-	}
-	return Canonical(c.Parent()) + " " + c.Name()
-}
+// NamesOnly makes the help of parent list the commands of a group without their summaries.
+func NamesOnly(parent *cobra.Command, title string) { annotate(parent, namesOnlyKey+title, "true") }
 
 func annotate(c *cobra.Command, key, value string) {
 	if c.Annotations == nil {
@@ -90,8 +81,7 @@ type section struct {
 
 type item struct{ name, text string }
 
-// commandSections returns the subcommands of c by group. The root lists only grouped commands: the
-// others are listed under their nouns.
+// commandSections returns the subcommands of c by group. The root lists only grouped commands.
 func commandSections(c *cobra.Command) []section {
 	groups := c.Groups()
 	if c.HasParent() {
@@ -103,7 +93,7 @@ func commandSections(c *cobra.Command) []section {
 	})
 	var sections []section
 	for _, g := range groups {
-		s := section{title: g.Title, inline: g.Title == Inline}
+		s := section{title: g.Title, inline: c.Annotations[namesOnlyKey+g.Title] != ""}
 		for _, sub := range commands {
 			if sub.GroupID == g.ID && !sub.Hidden {
 				s.items = append(s.items, item{sub.Name(), sub.Short})

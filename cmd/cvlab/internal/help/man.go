@@ -47,9 +47,6 @@ func Man(c *cobra.Command) string {
 	}
 	write(".SH DESCRIPTION")
 	describe(description(c))
-	if path := Canonical(c); path != c.CommandPath() {
-		describe("See also: " + path)
-	}
 	list(commandSections(c))
 	list(flagSections(c.NonInheritedFlags()))
 	if c.Example != "" {

@@ -12,9 +12,6 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 )
 
-// Inline is the title of a group whose commands are listed by name only.
-const Inline = "Other"
-
 // Widths in columns.
 const (
 	pipedWidth = 80
@@ -92,10 +89,6 @@ func (p *page) usage(c *cobra.Command, examples string) {
 		p.hanging("  ", form)
 	}
 	p.WriteByte('\n')
-	if path := Canonical(c); path != c.CommandPath() {
-		p.labeled("See also", path)
-		p.WriteByte('\n')
-	}
 	if examples != "" {
 		p.heading("Examples")
 		p.blocks(examples)

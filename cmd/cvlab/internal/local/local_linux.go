@@ -18,7 +18,6 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/lib/processes"
-	"github.com/deveronica/cvlab/node"
 	"github.com/deveronica/cvlab/node/datadir"
 	"github.com/deveronica/cvlab/node/doctor"
 	"github.com/deveronica/cvlab/node/procinfo"
@@ -45,9 +44,6 @@ func ReadRunning(dir string) (Running, error) { return datadir.ReadRunning(dir) 
 
 // ReadToken returns the administrator token that is stored in dir.
 func ReadToken(dir string) (string, error) { return datadir.ReadToken(dir) }
-
-// IsOptionError reports whether err rejects an option of the node.
-func IsOptionError(err error) bool { return errors.Is(err, node.ErrOption) }
 
 // Examine checks whether this machine can run a node on dir. If dir is "", it checks only the GPUs.
 func Examine(ctx context.Context, dir string, excludedGPUs []string) []Finding {

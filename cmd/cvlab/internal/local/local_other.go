@@ -37,8 +37,5 @@ func OtherOwner(int) string { return "" }
 // OtherNode returns "".
 func OtherNode(context.Context, int) string { return "" }
 
-// IsOptionError returns false.
-func IsOptionError(error) bool { return false }
-
 // Examine returns no findings.
 func Examine(context.Context, string, []string) []Finding { return nil }

@@ -17,38 +17,34 @@ import (
 	"github.com/deveronica/cvlab/ui/api/client"
 )
 
-// completing adds the completion of experiments, machines and datasets to top-level commands.
-func completing(env *cli.Env, commands []*cobra.Command) {
+// completing adds the completion of experiments, machines and datasets to the command with the given path.
+func completing(env *cli.Env, c *cobra.Command, path string) {
 	unfinished := []fsm.Status{fsm.Running, fsm.Pending, fsm.Held}
 	anyExperiment := completeExperiments(env, nil)
-	for _, c := range commands {
-		for flag, complete := range map[string]cobra.CompletionFunc{
-			"dataset": datasets.CompleteNames(env), "like": anyExperiment, "sweep": anyExperiment, "runs": anyExperiment,
-			"after": anyExperiment, "after-any": anyExperiment, "after-failure": anyExperiment,
-		} {
-			if c.Flags().Lookup(flag) != nil {
-				// Registration fails only if the flag is missing or already has a completion.
-				_ = c.RegisterFlagCompletionFunc(flag, complete)
-			}
+	for flag, complete := range map[string]cobra.CompletionFunc{
+		"dataset": datasets.CompleteNames(env), "like": anyExperiment, "sweep": anyExperiment, "runs": anyExperiment,
+		"after": anyExperiment, "after-any": anyExperiment, "after-failure": anyExperiment,
+	} {
+		if c.Flags().Lookup(flag) != nil {
+			// Registration fails only if the flag is missing or already has a completion.
+			_ = c.RegisterFlagCompletionFunc(flag, complete)
 		}
-		switch c.Name() {
-		case "show", "why", "logs", "metrics", "files", "get", "diff", "rerun", "tag", "open", "media", "stack", "sweep", "search", "resumable", "rename", "move":
-			c.ValidArgsFunction = anyExperiment
-		case "ckpt":
-			find(c, "ls").ValidArgsFunction = anyExperiment
-		case "delete":
-			c.ValidArgsFunction = completeExperiments(env, []fsm.Status{fsm.Completed, fsm.Failed, fsm.Cancelled})
-		case "retry":
-			c.ValidArgsFunction = completeExperiments(env, []fsm.Status{fsm.Failed, fsm.Cancelled})
-		case "cancel", "hold", "priority", "time-limit", "wait":
-			c.ValidArgsFunction = completeExperiments(env, unfinished)
-		case "exec", "forward":
-			c.ValidArgsFunction = completeExperiments(env, []fsm.Status{fsm.Running})
-		case "release":
-			c.ValidArgsFunction = completeExperiments(env, []fsm.Status{fsm.Held})
-		case "drain", "resume", "remove":
-			c.ValidArgsFunction = completeMachines(env)
-		}
+	}
+	switch path {
+	case "show", "why", "logs", "metrics", "files", "get", "diff", "rerun", "tag", "open", "stack", "sweep", "search", "resumable", "rename", "move":
+		c.ValidArgsFunction = anyExperiment
+	case "delete":
+		c.ValidArgsFunction = completeExperiments(env, []fsm.Status{fsm.Completed, fsm.Failed, fsm.Cancelled})
+	case "retry":
+		c.ValidArgsFunction = completeExperiments(env, []fsm.Status{fsm.Failed, fsm.Cancelled})
+	case "cancel", "hold", "priority", "time-limit", "wait":
+		c.ValidArgsFunction = completeExperiments(env, unfinished)
+	case "exec", "forward":
+		c.ValidArgsFunction = completeExperiments(env, []fsm.Status{fsm.Running})
+	case "release":
+		c.ValidArgsFunction = completeExperiments(env, []fsm.Status{fsm.Held})
+	case "machine drain", "machine resume", "machine remove":
+		c.ValidArgsFunction = completeMachines(env)
 	}
 }
 

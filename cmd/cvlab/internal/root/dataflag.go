@@ -13,7 +13,7 @@ import (
 
 // localCommands work on this machine's data directory. Only their help shows --data, which users of
 // the other commands mistake for the training data.
-var localCommands = []string{"up", "join", "install", "leave", "restore", "recover", "reset-identity", "doctor"}
+var localCommands = []string{"up", "join", "install", "doctor", "machine leave", "machine reset-identity", "admin restore", "admin recover"}
 
 // explainDataFlag makes a command that submits runs say what to use in place of a mistaken --data.
 func explainDataFlag(env *cli.Env, c *cobra.Command) {

@@ -15,10 +15,14 @@ import (
 	"github.com/deveronica/cvlab/node/worker"
 )
 
-// nodeCommands returns the commands that run a node or modify its data.
+// nodeCommands returns the top-level commands that run a node.
 func nodeCommands(env *cli.Env) []*cobra.Command {
 	return append(daemon.Commands(env), service.InstallCommand(env), service.UninstallCommand(env.IO))
 }
+
+func membershipCommands(env *cli.Env) []*cobra.Command { return daemon.MembershipCommands(env) }
+
+func recoveryCommands(env *cli.Env) []*cobra.Command { return daemon.RecoveryCommands(env) }
 
 // Supervise runs the supervisor of one attempt, or doctor's CUDA test, and returns its exit code.
 func Supervise(args []string, stderr io.Writer) int {

@@ -18,21 +18,24 @@ import (
 // a remote cluster.
 
 func nodeCommands(*cli.Env) []*cobra.Command {
-	var list []*cobra.Command
-	for _, name := range []string{"up", "join", "leave", "install", "uninstall", "dev", "restore", "recover", "reset-identity"} {
-		list = append(list, linuxOnly(name))
-	}
-	return list
+	return linuxOnly("up", "join", "install", "uninstall", "dev")
 }
 
-func ckptDoneCommand() *cobra.Command { return linuxOnly("done") }
+func membershipCommands(*cli.Env) []*cobra.Command { return linuxOnly("leave", "reset-identity") }
 
-// linuxOnly returns a stub for a command that operates on the local node.
-func linuxOnly(name string) *cobra.Command {
-	return &cobra.Command{
-		Use: name, Short: "Available only on Linux", Hidden: true, DisableFlagParsing: true,
-		RunE: func(*cobra.Command, []string) error { return errors.New(onlyOnLinux()) },
+func recoveryCommands(*cli.Env) []*cobra.Command { return linuxOnly("restore", "recover") }
+
+func ckptDoneCommand() *cobra.Command { return linuxOnly("done")[0] }
+
+// linuxOnly returns stubs for commands that operate on the local node.
+func linuxOnly(names ...string) (stubs []*cobra.Command) {
+	for _, name := range names {
+		stubs = append(stubs, &cobra.Command{
+			Use: name, Short: "Available only on Linux", Hidden: true, DisableFlagParsing: true,
+			RunE: func(*cobra.Command, []string) error { return errors.New(onlyOnLinux()) },
+		})
 	}
+	return stubs
 }
 
 func onlyOnLinux() string {

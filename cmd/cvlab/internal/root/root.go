@@ -41,7 +41,7 @@ func New(env *cli.Env) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case len(args) > 0:
-				return cli.UnknownCommand(cmd, args[0])
+				return cli.UnknownCommand(cmd, args)
 			case version:
 				return printVersion(env.IO)
 			}
@@ -74,15 +74,14 @@ func New(env *cli.Env) *cobra.Command {
 	}
 	data := *f.Lookup("data")
 	f.Lookup("data").Hidden = true
-	sourceOf := map[string]source{}
-	for _, s := range sources {
-		for _, c := range s.build(env, data) {
-			root.AddCommand(c)
-			sourceOf[c.Name()] = s
-		}
-	}
-	addNouns(root, func(name string) []*cobra.Command { return sourceOf[name].build(env, data) })
-	hideReplaced(root)
+	ckpt := results.CkptCommand()
+	ckpt.AddCommand(ckptDoneCommand())
+	root.AddCommand(slices.Concat(
+		submit.Commands(env), queue.Commands(env), results.Commands(env), access.Commands(env), machines.Commands(env),
+		integration.Commands(env), nodeCommands(env), nouns(env), packagingCommands(),
+	)...)
+	root.AddCommand(ckpt, capacity.LimitCommand(env), datasets.Command(env), exampleCommand(), versionCommand(env.IO))
+	equip(env, root, data)
 	root.SetHelpCommand(helpCommand(env.IO, root))
 	root.InitDefaultCompletionCmd()
 	completion := find(root, "completion")
@@ -97,64 +96,52 @@ func New(env *cli.Env) *cobra.Command {
 			group = append(group, find(root, name))
 		}
 		help.Group(root, g.title, group...)
+		if g.namesOnly {
+			help.NamesOnly(root, g.title)
+		}
 	}
 	return root
 }
 
-// A source creates new instances of some top-level commands.
-type source func(env *cli.Env) []*cobra.Command
-
-var sources = []source{
-	submit.Commands, queue.Commands, results.Commands, capacity.Commands, access.Commands, machines.Commands,
-	nodeCommands, integration.Commands,
-	func(env *cli.Env) []*cobra.Command {
-		ckpt := results.CkptCommand(env)
-		ckpt.AddCommand(ckptDoneCommand())
-		return append(packagingCommands(), ckpt, datasets.Command(env), exampleCommand(), versionCommand(env.IO))
-	},
-}
-
-// build returns the commands of s with their suggestions, flag groups and completion. data is the
+// equip gives the commands below parent their suggestions, flag groups and completion. data is the
 // visible form of the global flag --data.
-func (s source) build(env *cli.Env, data pflag.Flag) []*cobra.Command {
-	commands := s(env)
-	for _, c := range commands {
-		c.SuggestFor = otherTools[c.Name()]
-		if slices.Contains(localCommands, c.Name()) {
+func equip(env *cli.Env, parent *cobra.Command, data pflag.Flag) {
+	for _, c := range parent.Commands() {
+		path := strings.TrimPrefix(c.CommandPath(), "cvlab ")
+		c.SuggestFor = otherTools[path]
+		if slices.Contains(localCommands, path) {
 			c.Flags().AddFlag(new(data))
-		} else { // a machine's --environment is another flag
-			renameFlags(c)
 		}
-		if c.Flag("local-data") != nil {
+		if c.Flags().Lookup("local-data") != nil {
 			explainDataFlag(env, c)
 		}
 		if !c.Hidden { // the stubs for other systems have no flags
-			help.Everyday(c, everydayFlags[c.Name()])
+			help.Everyday(c, everydayFlags[path])
 		}
-		help.GroupFlags(c, flagGroups[c.Name()])
+		help.GroupFlags(c, flagGroups[path])
+		completing(env, c, path)
+		equip(env, c, data)
 	}
-	completing(env, commands)
-	return commands
 }
 
-// otherTools holds the words that other tools use for a command.
+// otherTools holds the words that other tools use for a command, by its path.
 var otherTools = map[string][]string{
-	"run":     {"submit", "sbatch", "srun", "add", "launch"},
-	"shell":   {"ssh", "salloc", "attach"},
-	"forward": {"tunnel", "port-forward"},
-	"queue":   {"ps", "squeue", "sacct", "jobs"},
-	"show":    {"describe", "inspect", "info"},
-	"rerun":   {"clone"},
-	"logs":    {"tail", "output"},
-	"get":     {"download", "pull"},
-	"open":    {"ui", "web", "browse", "dashboard"},
-	"cancel":  {"stop", "kill", "scancel"},
-	"retry":   {"restart", "requeue"},
-	"delete":  {"rm"},
-	"devices": {"sinfo", "gpus", "machines"},
-	"usage":   {"sreport", "hours"},
-	"storage": {"df", "du", "disk"},
-	"install": {"init", "setup"},
+	"run":          {"submit", "sbatch", "srun", "add", "launch"},
+	"shell":        {"ssh", "salloc", "attach"},
+	"forward":      {"tunnel", "port-forward"},
+	"queue":        {"ps", "squeue", "sacct", "jobs", "status"},
+	"show":         {"describe", "inspect", "info"},
+	"rerun":        {"clone"},
+	"logs":         {"tail", "output"},
+	"get":          {"download", "pull"},
+	"open":         {"ui", "web", "browse", "dashboard"},
+	"cancel":       {"stop", "kill", "scancel"},
+	"retry":        {"restart", "requeue"},
+	"delete":       {"rm"},
+	"machine list": {"sinfo", "gpus", "machines"},
+	"gpu usage":    {"sreport", "hours"},
+	"storage":      {"df", "du", "disk"},
+	"install":      {"init", "setup"},
 }
 
 // exampleCommand only holds the help: run hands "example" to the trainer before flags are read.

@@ -2,14 +2,11 @@ package root
 
 import (
 	"bytes"
-	"fmt"
-	"reflect"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
@@ -47,10 +44,7 @@ func TestCommands(t *testing.T) {
 		if !c.Runnable() && !c.HasSubCommands() && c.Name() != "example" {
 			t.Errorf("%s does nothing", c.CommandPath())
 		}
-		underNoun := slices.ContainsFunc(all[1:], func(other *cobra.Command) bool {
-			return other.Parent() != c.Root() && help.Canonical(other) == help.Canonical(c)
-		})
-		if c.Parent() == c.Root() && c.GroupID == "" && !underNoun {
+		if c.Parent() == c.Root() && c.GroupID == "" {
 			t.Errorf("no help lists %s; add it to nouns.go", c.CommandPath())
 		}
 	}
@@ -61,8 +55,8 @@ func TestOverviewFitsOneScreen(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if lines := strings.Count(text, "\n"); lines > 46 {
-		t.Errorf("%d lines, want at most 46; shorten the summaries that wrap:\n%s", lines, text)
+	if lines := strings.Count(text, "\n"); lines > 51 {
+		t.Errorf("%d lines, want at most 51; shorten the summaries that wrap:\n%s", lines, text)
 	}
 	if !regexp.MustCompile(`(?s)\n  dev .*\n  run .*\n  queue .*\n  cancel .*\n  machine .*\n  admin `).MatchString(text) {
 		t.Errorf("the commands are not in order of use:\n%s", text)
@@ -94,54 +88,32 @@ func TestHelpWrapsAndListsEveryFlag(t *testing.T) {
 	}
 }
 
-// A command under a noun has the code, flags and completion of its top-level synonym.
-func TestSynonymsAreTheSameCommand(t *testing.T) {
-	describe := func(c *cobra.Command) []string {
-		facts := []string{fmt.Sprint(reflect.ValueOf(c.RunE).Pointer(), reflect.ValueOf(c.Args).Pointer(), c.ValidArgsFunction != nil)}
-		c.LocalFlags().VisitAll(func(f *pflag.Flag) {
-			_, completes := c.GetFlagCompletionFunc(f.Name)
-			facts = append(facts, fmt.Sprintln(f.Name, f.Shorthand, f.Value.Type(), f.DefValue, completes))
-		})
-		return facts
-	}
-	pairs := 0
-	all := allCommands()
-	for _, c := range append(all, find(all[0], "devices"), find(all[0], "gpu list")) {
-		path := help.Canonical(c)
-		if path == c.CommandPath() || c.Name() == "projects" { // split into list, show and set
-			continue
-		}
-		pairs++
-		if diff := cmp.Diff(describe(find(c.Root(), strings.TrimPrefix(path, "cvlab"))), describe(c)); diff != "" {
-			t.Errorf("%s differs from %s:\n%s", c.CommandPath(), path, diff)
-		}
-	}
-	if pairs < 50 {
-		t.Errorf("compared only %d pairs", pairs)
-	}
-}
-
 func TestUsageErrors(t *testing.T) {
 	for line, want := range map[string]string{
-		"ps":                `Unknown command "ps". Did you mean queue?`,
-		"ps --all":          `Unknown command "ps". Did you mean queue?`,
-		"lsit":              `Unknown command "lsit". See cvlab --help`,
-		"resport":           `Unknown command "resport". Did you mean report?`,
-		"lgos":              `Unknown command "lgos". Did you mean logs?`,
-		"drian":             `Unknown command "drian". Did you mean machine drain?`,
-		"sinfo":             `Unknown command "sinfo". Did you mean machine list?`,
-		"fair-share":        `Unknown command "fair-share". Did you mean gpu fair-share?`,
-		"node lsit":         `Unknown command "lsit". Did you mean list?`,
-		"node rm gpu1":      `Unknown command "rm". Did you mean remove?`,
-		"experiment kill 3": `Unknown command "kill". Did you mean cancel?`,
-		"admin nonsense":    `Unknown command "nonsense". See cvlab admin --help`,
-		"run --gpu 2":       "unknown flag: --gpu. Did you mean --gpus or --gpu-memory? See cvlab run --help",
-		"logs 3 --nonsense": "unknown flag: --nonsense. See cvlab logs --help",
-		"run --machine m1":  "unknown flag: --machine. Choose a machine with --device MACHINE, or their number with --machines",
-		"logs":              "Missing run ID. Usage: cvlab logs ID",
-		"exp logs":          "Missing run ID. Usage: cvlab runs logs ID",
-		"project set p":     "Missing --metric, --read, --unread or --keep, or a default: --python or --on-resume. Usage: cvlab project set [NAME] [flags]",
-		"project list p":    `Unexpected argument "p". Usage: cvlab project list`,
+		"ps":                  `Unknown command "ps". Did you mean queue?`,
+		"ps --all":            `Unknown command "ps". Did you mean queue?`,
+		"lsit":                `Unknown command "lsit". Did you mean dataset list or machine list or notify list?`,
+		"resport":             `Unknown command "resport". Did you mean report?`,
+		"lgos":                `Unknown command "lgos". Did you mean logs?`,
+		"drian":               `Unknown command "drian". Did you mean machine drain?`,
+		"sinfo":               `Unknown command "sinfo". Did you mean machine list?`,
+		"fair-share":          `Unknown command "fair-share". Did you mean gpu fair-share?`,
+		"machine lsit":        `Unknown command "lsit". Did you mean list?`,
+		"machine rm gpu1":     `Unknown command "rm". Did you mean remove?`,
+		"kill 3":              `Unknown command "kill". Did you mean cancel?`,
+		"drain gpu1 --now":    `Unknown command "drain". Did you mean machine drain?`,
+		"node drain gpu1":     `Unknown command "node". Did you mean machine drain?`,
+		"runs retry 3":        `Unknown command "runs". Did you mean retry?`,
+		"admin upgrade":       `Unknown command "upgrade". Did you mean cvlab upgrade?`,
+		"run --nodes 2":       "unknown flag: --nodes. Did you mean --machines? See cvlab run --help",
+		"run --environment x": "unknown flag: --environment. Did you mean --python? See cvlab run --help",
+		"admin nonsense":      `Unknown command "nonsense". See cvlab admin --help`,
+		"run --gpu 2":         "unknown flag: --gpu. Did you mean --gpus or --gpu-memory? See cvlab run --help",
+		"logs 3 --nonsense":   "unknown flag: --nonsense. See cvlab logs --help",
+		"run --machine m1":    "unknown flag: --machine. Choose a machine with --device MACHINE, or their number with --machines",
+		"logs":                "Missing run ID. Usage: cvlab logs ID",
+		"project set p":       "Missing --metric, --read, --unread or --keep, or a default: --python or --on-resume. Usage: cvlab project set [NAME] [flags]",
+		"project list p":      `Unexpected argument "p". Usage: cvlab project list`,
 	} {
 		if _, err := execute(line); err == nil || err.Error() != want || cli.ExitCode(err) != exitcode.Usage {
 			t.Errorf("cvlab %s: got %v, want the usage error %s", line, err, want)
@@ -161,8 +133,8 @@ func TestVersionFlag(t *testing.T) {
 	}
 }
 
-func TestCommandsOutsideTheOverviewComplete(t *testing.T) {
-	for line, want := range map[string]string{"dra": "drain\t", "node dra": "drain\t", "node drain --no": "--now\t", "exp ret": "retry\t"} {
+func TestCommandsComplete(t *testing.T) {
+	for line, want := range map[string]string{"machine dra": "drain\t", "machine drain --no": "--now\t", "retr": "retry\t"} {
 		if got, err := execute("__complete " + line); err != nil || !strings.HasPrefix(got, want) {
 			t.Errorf("completing %q: got %q, %v; want %q", line, got, err, want)
 		}
@@ -208,24 +180,8 @@ func TestHelpUsesOneWordPerConcept(t *testing.T) {
 		if found := old.FindAllString(accountRule.ReplaceAllString(text, ""), -1); found != nil {
 			t.Errorf("the help of %s says %q", c.CommandPath(), found)
 		}
-		if shown := strings.Contains(text, "\n  --data "); shown && !slices.Contains(localCommands, c.Name()) {
+		if shown := strings.Contains(text, "\n  --data "); shown && !slices.Contains(localCommands, strings.TrimPrefix(c.CommandPath(), "cvlab ")) {
 			t.Errorf("the help of %s shows --data", c.CommandPath())
-		}
-	}
-}
-
-func TestOlderFlagsSetTheShownOnes(t *testing.T) {
-	for line, shown := range map[string]string{
-		"run --nodes": "machines", "experiment retry --nodes": "machines", "dataset add --node": "machine",
-		"run --environment": "python", "ssh-config --environment": "python", "project set --environment": "python",
-		"node up --environment": "environment",
-	} {
-		c, args, err := New(cli.NewEnv(&term.IO{})).Find(strings.Fields(line + " 2"))
-		if err == nil {
-			err = c.ParseFlags(args)
-		}
-		if f := c.Flag(shown); err != nil || f == nil || f.Name != shown || !strings.Contains(f.Value.String(), "2") {
-			t.Errorf("cvlab %s 2: --%s is %+v, error %v", line, shown, f, err)
 		}
 	}
 }

@@ -166,7 +166,7 @@ func (h *host) keepSharedMemory(ctx context.Context) error {
 	if local.Until(limit, "systemd-logind to reload", func() bool { return !doctor.RemovesIPC(ctx) }) != nil {
 		return fmt.Errorf("another file overrides it; find it with systemd-analyze cat-config systemd/logind.conf%s", remedy)
 	}
-	h.say("%s", h.ios.Text("cli.install_remove_ipc", "file", h.dropIn()))
+	h.say("Wrote %s (RemoveIPC=no), so that a logout does not delete the shared memory of runs", h.dropIn())
 	return nil
 }
 

@@ -200,11 +200,11 @@ func printPlan(ctx context.Context, ios *term.IO, i *installation, f *installFla
 	var b strings.Builder
 	step := func(words ...string) { b.WriteString("# " + strings.Join(words, " ") + "\n") }
 	if m := i.move; m != nil {
-		step(ios.Text("cli.install_step_stop"), "on", m.From)
+		step("drain and stop cvlab", "on", m.From)
 		if m.From != m.To {
 			step("move its data to", m.To)
 		}
-		step(ios.Text("cli.install_step_give", "account", i.Account))
+		step(fmt.Sprintf("give the data to %s, and resume the machine once it has started", i.Account))
 		i.dir = m.To
 	}
 	if i.copyOf != "" {

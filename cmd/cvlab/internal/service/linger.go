@@ -23,7 +23,7 @@ func (h *host) linger(ctx context.Context) {
 		return
 	}
 	if err := h.enableLingering(ctx, name); err == nil {
-		fmt.Fprintln(h.ios.Stdout, h.ios.Text("cli.install_linger_user", "account", name))
+		fmt.Fprintf(h.ios.Stdout, "Enabled lingering: cvlab and its runs continue after %s logs out\n", name)
 		return
 	}
 	fmt.Fprintf(h.ios.Stderr, "warning: when %s logs out, cvlab stops and ALL of its runs are killed\n"+
@@ -41,7 +41,7 @@ func (h *host) delegate(ctx context.Context, account string) {
 			"         To fix this, run: sudo loginctl enable-linger %s\n", err, account)
 		return
 	}
-	fmt.Fprintln(h.ios.Stdout, h.ios.Text("cli.install_linger_account", "account", account))
+	fmt.Fprintf(h.ios.Stdout, "Enabled lingering for %s, so that systemd divides CPU and memory among its runs\n", account)
 }
 
 // enableLingering records and enables lingering for an account that lacks it. args name the account

@@ -58,9 +58,9 @@ func report(ctx context.Context, ios *term.IO, i *installation, f *installFlags,
 		say("Moved the data from %s", m.From)
 	}
 	if converted && m.WasDraining {
-		say("%s", ios.Text("cli.install_stays_drained", "node", status.Answered.Name))
+		say("The machine was drained before, and stays drained. To use it again: cvlab machine resume %s", status.Answered.Name)
 	}
-	say("%s", ios.Text("cli.install_done", "unit", i.Path))
+	say("Installed %s. cvlab is running and starts automatically at boot", i.Path)
 	i.host.apply(ctx, i.hostSteps(ctx, f))
 	if i.User {
 		i.host.linger(ctx)
@@ -75,11 +75,11 @@ func report(ctx context.Context, ios *term.IO, i *installation, f *installFlags,
 		say("%s%s", strings.ToUpper(sentence[:1]), sentence[1:])
 	}
 	if err != nil {
-		say("%s", ios.Text("cli.install_no_leader"))
+		say("The cluster has no leader yet. Check it with cvlab machine list, and then get a sign-in link with cvlab open")
 	} else {
 		ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 		defer cancel()
-		if others := access.OtherAccounts(ctx, ios, c, status); others != "" {
+		if others := access.OtherAccounts(ctx, c, status); others != "" {
 			say("%s", others)
 		}
 		// The invoker either creates the cluster or was its administrator through the node's token.
@@ -133,7 +133,7 @@ func nextSteps(ctx context.Context, ios *term.IO, i *installation, c *client.Cli
 			daemon.JoinUses, i.joinLine(t, status.Nodes[0].Mesh))
 	}
 	if did == founded {
-		b.WriteString("\n" + ios.Text("cli.install_add_user", "sudo", sudo) + "\n")
+		b.WriteString("\nAdd a user: " + sudo + "cvlab user invite NAME\n")
 	}
 	return nil
 }

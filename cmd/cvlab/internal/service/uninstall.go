@@ -66,8 +66,8 @@ func uninstall(ctx context.Context, ios *term.IO, f installFlags) error {
 		return fmt.Errorf("remove the unit: %w", err)
 	}
 	reloaded := h.run(ctx, "daemon-reload")
-	h.say("Removed %s. %s, and the data remains in %s (to use it again: cvlab up --data %[3]s)",
-		u.Path, ios.Text("cli.uninstall_runs_continue"), cmp.Or(dir, "its directory"))
+	h.say("Removed %s. Active runs continue, and the data remains in %s (to use it again: cvlab up --data %[2]s)",
+		u.Path, cmp.Or(dir, "its directory"))
 	h.perform(ctx, h.planRevert(dir)...)
 	return reloaded
 }
@@ -99,7 +99,7 @@ func (h *host) planRevert(dir string) (steps []hostStep) {
 	}
 	for _, account := range slices.Compact(slices.Sorted(slices.Values(h.made.Lingering))) {
 		if hasRunningAttempts(dir) {
-			keep("lingering for "+account, h.ios.Text("cli.uninstall_lingering_needed", "account", account))
+			keep("lingering for "+account, "the active runs need it. Afterward, run: sudo loginctl disable-linger "+account)
 			continue
 		}
 		steps = append(steps, hostStep{"loginctl disable-linger " + account, func(ctx context.Context) error {

@@ -35,11 +35,10 @@ type column struct {
 // layout returns the columns to print with their widths, as one part if they fit side by side.
 func (t *Table) layout() [][]column {
 	columns := t.measure()
-	if IsTerminal(t.To) {
-		columns = slices.DeleteFunc(columns, func(c column) bool {
-			return c.empty && slices.Contains(t.optional, c.name)
-		})
-	}
+	columns = slices.DeleteFunc(columns, func(c column) bool {
+		keepsHeader := c.name != "" && !IsTerminal(t.To)
+		return c.empty && slices.Contains(t.optional, c.name) && !keepsHeader
+	})
 	if t.Width <= 0 || len(columns) == 0 {
 		return [][]column{columns}
 	}

@@ -170,7 +170,7 @@ func recoverThenPower(ctx context.Context, b *bed, _ times) {
 	b.l.WaitHealthy(ctx)
 	b.nodes.powerOff(ctx, off...)
 	b.Must(stays.Kill())
-	out, err := exec.CommandContext(ctx, b.l.Options.Program, "recover", "--yes", "--data", stays.Dir).CombinedOutput()
+	out, err := exec.CommandContext(ctx, b.l.Options.Program, "admin", "recover", "--yes", "--data", stays.Dir).CombinedOutput()
 	b.Mustf(err, "recover on %s: %s", stays.Name, out)
 	b.l.Restart(stays)
 	b.clients.Submit(ctx, b.l.Client(stays), workload.Held())

@@ -29,7 +29,7 @@ func (s *Status) FillReasons(ctx context.Context, v fsm.View, shown []api.Experi
 		return
 	}
 	why := s.machines.Reasons(ctx, ids)
-	english := message.Stable.ForMany()
+	english := message.English.ForMany()
 	var copying []uint64
 	for i := range shown {
 		x := &shown[i]

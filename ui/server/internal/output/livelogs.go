@@ -302,8 +302,8 @@ func (l *liveLogs) waiting(ctx context.Context, e *fsm.Experiment) error {
 	}
 	l.waits = stage
 	why := shown[0].Codes.Of("reason", shown[0].Reason)
-	if shown[0].Requeued != "" {
-		why = message.All([]message.Message{shown[0].Codes.Of("requeued", shown[0].Requeued), why})
+	if c := shown[0].Conditions.Requeue(); c.Type != "" {
+		why = message.All([]message.Message{c.Codes.Of("message", c.Message), why})
 	}
 	return l.note(why)
 }

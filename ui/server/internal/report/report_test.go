@@ -141,15 +141,15 @@ func contentOf(t testing.TB, v fsm.View, text string) api.ReportContent {
 func TestBlocksShowTheBestFirst(t *testing.T) {
 	v := sweepState(t).For("ana")
 	for options, want := range map[string]string{
-		"sweep: 2":                                    "[3 2 1 4] [4 experiments, by highest val/acc]",
-		"project: '고양이 #1'; top: 2":                   "[3 2] [Top 2 of 4 experiments, by highest val/acc]",
-		"sweep: #1; rank: loss":                       "[1 2 3 4] [4 experiments, by lowest loss]",
-		"sweep: 1; rank: speed; goal: MAX; top: 1":    "[3] [Top 1 of 4 experiments, by highest speed]",
-		"search: user:me lr<0.05":                     "[3 2] [2 experiments, by highest val/acc]",
-		"runs: [#1, 3 - 5]; search: lr<1; # a remark": "[3 1] [2 experiments, by highest val/acc 1 experiment in a private project is hidden]",
-		"runs: 5":         "[] [1 experiment in a private project is hidden]",
-		"project: secret": "[] [No matching experiments yet]",
-		"search: canary":  "[] [No matching experiments yet]",
+		"sweep: 2":                                    "[3 2 1 4] [4 runs, by highest val/acc]",
+		"project: '고양이 #1'; top: 2":                   "[3 2] [Top 2 of 4 runs, by highest val/acc]",
+		"sweep: #1; rank: loss":                       "[1 2 3 4] [4 runs, by lowest loss]",
+		"sweep: 1; rank: speed; goal: MAX; top: 1":    "[3] [Top 1 of 4 runs, by highest speed]",
+		"search: user:me lr<0.05":                     "[3 2] [2 runs, by highest val/acc]",
+		"runs: [#1, 3 - 5]; search: lr<1; # a remark": "[3 1] [2 runs, by highest val/acc 1 run in a private project is hidden]",
+		"runs: 5":         "[] [1 run in a private project is hidden]",
+		"project: secret": "[] [No matching runs yet]",
+		"search: canary":  "[] [No matching runs yet]",
 	} {
 		c := contentOf(t, v, fence("pictures", options))
 		ids := []uint64{}
@@ -241,13 +241,13 @@ func TestMistakesHaveTheirLines(t *testing.T) {
 		fence("table", "sweep: 1; by: wd"):                                            "5 no setting wd",
 		fence("table", "sweep: 1; by: lr; columns: mAP"):                              "6 choose from speed, val/acc, val/loss",
 		fence("table", "sweep: 1; digits: 2"):                                         "5 by: auto",
-		fence("table", "top: 5"):                                                      "3 selects no experiments",
-		fence("table", "runs: 1, 77"):                                                 "4 experiment 77 not found",
+		fence("table", "top: 5"):                                                      "3 selects no runs",
+		fence("table", "runs: 1, 77"):                                                 "4 run 77 not found",
 		fence("table", "runs: 1-999999999999"):                                        "4 at most 10000",
 		fence("table", "search: ended>soon"):                                          "4 soon",
 		fence("pictures", "runs: 1; files: a["):                                       "5 invalid file pattern",
 		"```table\nruns: 1\n\nSome text\n":                                            "6 close the block with a line of three backticks",
-		"- a\n\n  ```table\n  runs: x\n  ```\n":                                       "6 not an experiment ID or range",
+		"- a\n\n  ```table\n  runs: x\n  ```\n":                                       "6 not a run ID or range",
 		"one\ntwo ![x](https://example.org/x.png)":                                    "4 cannot load external images",
 		"<<<<<<< ana\na\n=======\nb\n>>>>>>> bob\n":                                   "3 two users edited these lines",
 		strings.Repeat("> ", 100_000):                                                 "3 too complex",
@@ -269,7 +269,7 @@ func TestPicturesAreTheNewestThatMatch(t *testing.T) {
 		"dog_*":          "samples/dog_2.png samples/dog_9.png samples/dog_10.png",
 		"./plots/":       "plots/pr [all].png",
 		"pr [all].png":   "plots/pr [all].png",
-		"samples/*.jpeg": "No image matches samples/*.jpeg; this experiment has images such as samples/dog_10.png",
+		"samples/*.jpeg": "No image matches samples/*.jpeg; this run has images such as samples/dog_10.png",
 	} {
 		found := Reader{View: v, Source: files{}}.Pictures(t.Context(), []*fsm.Experiment{v.Experiment(1)}, pattern, 3)[0]
 		got := found.Note

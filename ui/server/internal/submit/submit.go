@@ -77,14 +77,9 @@ func (s *Handlers) Add(w http.ResponseWriter, r *http.Request) error {
 	return s.submit(w, r, key, &fsm.Submit{Spec: made.Spec, Hold: q.Hold}, addedOf(made, scan, append(codeWarnings, restricted...)), made.Lists)
 }
 
-// addedOf begins the response to a submission. Filled settings are also a warning, which is all
-// that older clients show.
+// addedOf begins the response to a submission.
 func addedOf(made *spec.Result, scan *api.Scan, more []api.Problem) api.Added {
-	out := api.Added{Snapshot: scan, Filled: made.Filled, Supplied: made.Supplied, Warnings: slices.Concat(api.ProblemsOf(made.Warnings), more, warnSecrets(&made.Spec), warnRestarting(made))}
-	if len(made.Filled) > 0 {
-		out.Warnings = append(out.Warnings, api.NewProblem("", message.New("kit.filled", "settings", made.Filled)))
-	}
-	return out
+	return api.Added{Snapshot: scan, Filled: made.Filled, Supplied: made.Supplied, Warnings: slices.Concat(api.ProblemsOf(made.Warnings), more, warnSecrets(&made.Spec), warnRestarting(made))}
 }
 
 // submit stores a submission and responds with out plus the new experiments. A submission is a

@@ -143,7 +143,7 @@ func TestDefaultTable(t *testing.T) {
 | deep | 3 | 0.800 ± 0.010 | **0.700 ± 0.020** | **2.00 ± 0.00** |
 | wide | 3 | **0.900 ± 0.010** | 0.600 ± 0.010 | **2.00 ± 0.00** |
 
-Mean ± sample standard deviation of n experiments, over seed. Values at the step with the highest val_f1.
+Mean ± sample standard deviation of n runs, over seed. Values at the step with the highest val_f1.
 `)
 }
 
@@ -170,7 +170,7 @@ func TestOptions(t *testing.T) {
 	s.check(t, api.TableOptions{By: []string{"ARCH,lr"}}, "| model.arch | lr | n |", "| deep | 0.001 | 3 |")
 	s.check(t, api.TableOptions{By: []string{"seed"}}, "| 0 | 2 |", "Rows also average over model.arch")
 	s.check(t, api.TableOptions{By: []string{"none"}}, "\n| 6 | 0.850 ± 0.055 |")
-	s.check(t, api.TableOptions{By: []string{"project", "out-dir"}}, "| p | d0 | 1 | 0.790 |", "Every row has one experiment")
+	s.check(t, api.TableOptions{By: []string{"project", "out-dir"}}, "| p | d0 | 1 | 0.790 |", "Every row has one run")
 
 	s.check(t, api.TableOptions{By: []string{"wd"}}, "by: ", "model.arch, seed, out_dir, lr, name")
 	s.check(t, api.TableOptions{Metrics: []string{"mAP"}}, "metric: ", "speed, test_f1, train_loss, val_f1, val_loss")

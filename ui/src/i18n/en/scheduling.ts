@@ -84,5 +84,4 @@ export const scheduling = {
   "scheduling.packing.what": "A run that exceeds its memory share is stopped and retried on a dedicated GPU.",
   "scheduling.saved": "Saved",
   "scheduling.admins": "Ask an administrator to change these settings.",
-  "scheduling.upgrade": "Finish upgrading all machines to change these settings.",
 };

@@ -86,5 +86,4 @@ export const scheduling = {
   "scheduling.packing.what": "배정된 메모리를 넘긴 실험은 중지된 뒤 단독 GPU에서 재시도됩니다.",
   "scheduling.saved": "저장했습니다",
   "scheduling.admins": "변경하려면 관리자에게 요청하세요.",
-  "scheduling.upgrade": "변경하려면 모든 머신의 업그레이드를 마치세요.",
 } satisfies Record<keyof typeof en, string>;

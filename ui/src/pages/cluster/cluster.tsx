@@ -144,7 +144,7 @@ export default function Cluster() {
 
   return (
     <>
-      <Head title={t("nav.cluster")} help="gpus">
+      <Head title={t("nav.cluster")} help="runs#gpus">
         <a class="button" href="/timeline">{t("timeline")}</a>
         <a class="button" href="/storage"><Icon name="dataset" size={14} /><span class={narrow.value ? "unseen" : ""}>{t("storage")}</span></a>
         <a class="button" href="/add-machine"><Icon name="add" size={14} /><span class={narrow.value ? "unseen" : ""}>{t("add")}</span></a>

@@ -43,7 +43,7 @@ export default function Datasets(): JSX.Element {
   const environments = (answer?.environments ?? []).filter((e) => matches(filter, [e.owner, e.path, e.tree], e.holders));
   return (
     <>
-      <Head title={t("nav.datasets")} help="data">
+      <Head title={t("nav.datasets")} help="datasets">
         <a class="button" href="/storage">{t("storage")}</a>
         {mayWrite && answer && <Act class="main" run={() => setAdding(true)}>{dt("add")}</Act>}
       </Head>

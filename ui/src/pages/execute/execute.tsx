@@ -253,7 +253,7 @@ export default function Execute() {
 
   return (
     <>
-      <Head title={t("nav.execute")} help="configs" />
+      <Head title={t("nav.execute")} help="runs#configs" />
       <div class="body whole">
         <div class="desk">
           <div class="setup">

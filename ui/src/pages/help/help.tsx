@@ -7,11 +7,11 @@ import { language, t, type Language } from "../../i18n/i18n";
 import { useKeys } from "../../lib/keys";
 import { medium } from "../../lib/media";
 import { track } from "../../pending";
-import { go, place, setQuery } from "../../lib/router";
+import { place, setQuery } from "../../lib/router";
 import { Empty } from "../../parts/empty";
 import { Skeleton } from "../../parts/skeleton";
 import { Code } from "./code";
-import { movedTo, text, type Chapter, type Node, type Page } from "./manual";
+import { text, type Chapter, type Node, type Page } from "./manual";
 import { find } from "./search";
 
 /** The manual in each requested language, or null if it failed to load. */
@@ -113,13 +113,6 @@ export default function Help({ args: [topic] }: { args: string[] }) {
   const chapters = manuals.value[l];
   const pages = chapters?.flatMap((c) => c.pages) ?? [];
   const page = pages.find((p) => p.topic === topic);
-  const moved = topic && movedTo(pages, topic, place.value.hash);
-  useEffect(() => {
-    if (!moved) return;
-    const to = new URL(`/help/${moved}`, location.href);
-    to.search = location.search;
-    go(to.href, true);
-  }, [moved]);
   const words = place.value.searchParams.get("find") ?? "";
   return (
     <>
@@ -132,7 +125,7 @@ export default function Help({ args: [topic] }: { args: string[] }) {
         </div>
         {chapters === undefined && <Skeleton rows={9} />}
         {chapters === null && <Empty title={t("help.late")} />}
-        {chapters && !moved && (words ? <Found chapters={chapters} words={words} /> : page ? <Article page={page} /> : topic && <Empty title={t("page.missing")} />)}
+        {chapters && (words ? <Found chapters={chapters} words={words} /> : page ? <Article page={page} /> : topic && <Empty title={t("page.missing")} />)}
       </div>
     </>
   );

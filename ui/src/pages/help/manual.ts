@@ -5,15 +5,9 @@ import type { Language } from "../../i18n/i18n";
 /** A text node, or an element with its name, attributes and children. */
 export type Node = string | [name: string, attributes: Record<string, string>, ...inside: Node[]];
 
-export interface Page { topic: string; title: string; language: Language; body: Node[]; aliases: Record<string, string> }
+export interface Page { topic: string; title: string; language: Language; body: Node[] }
 
 export interface Chapter { title: string; pages: Page[] }
-
-/** The current place of a former topic or heading, or undefined if it has not moved. */
-export function movedTo(pages: Page[], topic: string, hash: string): string | undefined {
-  const aliases = new Map(pages.flatMap((p) => Object.entries(p.aliases)));
-  return aliases.get(topic + hash) ?? aliases.get(topic);
-}
 
 /** The plain text of a node. */
 export function text(node: Node): string {

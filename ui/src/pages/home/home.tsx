@@ -167,7 +167,7 @@ export default function Home() {
   const user = me.value?.user;
   return (
     <>
-      <Head title={t("nav.home")} help="pages#home-page">
+      <Head title={t("nav.home")} help="runs#in-the-web-ui">
         <button type="button" class="bare phone-only" aria-label={t("find")} onClick={() => (finding.value = true)}><Icon name="search" /></button>
         <button type="button" class="notify" aria-pressed={telling.value} title={t("home.notify.what")} onClick={() => void toggleTelling()}><Icon name="bell" size={14} /><span>{t("home.notify")}</span></button>
         <a class="phone-only who" href="/settings" aria-label={t("you", { user: user ?? "" })}><Icon name="person" /><span class="clip">{user}</span></a>

@@ -7,7 +7,7 @@ import { devices, positionOf } from "../../live/live";
 import { useRead } from "../../live/read";
 import { sweepPage, useSweep } from "../../live/sweeps";
 import { Badge, shownStatus, stalled, unreachable, type Shown } from "../../parts/badge";
-import { ConditionText, notable, Notes } from "../../parts/conditions";
+import { ConditionText, notable, Notes, Requeue } from "../../parts/conditions";
 import { Left, Start } from "../../parts/estimate";
 import { inLine } from "../../parts/forecast";
 import { places } from "../../parts/gpus";
@@ -108,7 +108,7 @@ export function Waiting({ group, explain }: { group: Group; explain: (id: number
     below={(
       <button type="button" class="clip" title={t("queue.why")} onClick={() => explain(e.id)}>
         {[e.status === "pending" && inLine(positionOf(e)), e.sweep !== null && countsText(countsOf(group))].filter(Boolean).map((s) => `${s} · `)}
-        {e.requeued && <><span class="warn"><Said of={e} field="requeued" /></span> · </>}
+        <Requeue of={e} />
         {e.paused ? <Said of={e.paused} field="reason" /> : x ? <Said of={x} field={x.summary ? "summary" : "sentence"} /> : t("queue.why")}
         <Notes of={e} />
       </button>

@@ -3,7 +3,7 @@ import { said, t } from "../../i18n/i18n";
 import { age, duration, exactly, now, percent } from "../../lib/format";
 import { devices } from "../../live/live";
 import { Badge, shownStatus, stalled, unreachable } from "../../parts/badge";
-import { ConditionText, notable, Notes } from "../../parts/conditions";
+import { ConditionText, notable, Notes, Requeue } from "../../parts/conditions";
 import { Left, Start } from "../../parts/estimate";
 import { places } from "../../parts/gpus";
 import { RestartState } from "../../parts/restart";
@@ -43,7 +43,7 @@ export function WaitReason({ experiment: e }: { experiment: Experiment }) {
   return (
     <>
       {e.status === "pending" && <><Start of={e} /> · </>}
-      {e.requeued && <><span class="warn"><Said of={e} field="requeued" /></span> · </>}
+      <Requeue of={e} />
       {e.paused ? <Said of={e.paused} field="reason" /> : briefReason(e) ?? (e.reason ? <Said of={e} field="reason" /> : t("queue.why"))}
       <Notes of={e} />
     </>

@@ -144,7 +144,7 @@ export default function Queue() {
 
   return (
     <>
-      <Head title={t("nav.queue")} help="pages#queue" />
+      <Head title={t("nav.queue")} help="runs#in-the-web-ui" />
       <div class="body whole">
         <div class="bar-top queue-top">
           <nav class="tabs" aria-label={t("queue.states")}>

@@ -5,11 +5,12 @@ import { said, t } from "../../i18n/i18n";
 import { it } from "../../i18n/inside";
 import { when } from "../../lib/format";
 import { useRead } from "../../live/read";
+import { has } from "../../parts/conditions";
 import { Copy } from "../../parts/copy";
 import { Refusal, Said } from "../../parts/said";
 
 /** Whether the stacks explain a run's state: it is stalled now, or it ended in a stall. */
-const stuck = (run: Detail): boolean => (run.status === "running" ? !!run.progress?.stall : run.attempts?.at(-1)?.class === "stalled");
+const stuck = (run: Detail): boolean => (run.status === "running" ? has(run, "stalled") : run.attempts?.at(-1)?.class === "stalled");
 
 /**
  * The Python stacks of a running attempt, or those saved at a stall. Capturing them disturbs the
@@ -25,7 +26,7 @@ export function Stacks({ run }: { run: Detail }): JSX.Element | null {
     <section class="part stacks" id="run-stacks">
       <div class="row">
         <h2>{it("stacks")}</h2>
-        <a class="small" href="/help/stalls">{it("more")}</a>
+        <a class="small" href="/help/troubleshooting#stalled-runs">{it("more")}</a>
         <span class="space" />
         {attempts.map((a) => (
           <button key={a.number} type="button" onClick={() => {

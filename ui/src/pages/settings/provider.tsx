@@ -43,7 +43,7 @@ export function Provider(): JSX.Element {
   return (
     <section class="box" data-kind="provider">
       <header><h2>{t("settings.signin")}</h2><span class="space" />{now.issuer && <Act class="bare bad" run={remove}>{sp("provider.remove")}</Act>}</header>
-      <p class="muted small">{sp("provider.what")} <a href="/help/sign-in">{sp("provider.recipes")}</a></p>
+      <p class="muted small">{sp("provider.what")} <a href="/help/users#single-sign-on">{sp("provider.recipes")}</a></p>
       <p>{sp("provider.register")}</p>
       <ul class="links">{(now.redirects ?? []).map((address) => <li key={address}><Command text={address} /></li>)}</ul>
       <form key={JSON.stringify(now)} class="fields" onSubmit={withFields(save)}>

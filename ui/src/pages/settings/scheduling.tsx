@@ -24,7 +24,7 @@ function durationValue(seconds: number): string {
 export function Scheduling() {
   const { answer: x, error, again } = useRead<Answer>("/api/scheduling", 0);
   if (!x) return <section class="box"><Loading error={error} /></section>;
-  const off = !x.available ? t("scheduling.upgrade") : me.value?.role !== "admin" ? t("scheduling.admins") : health.value.closed;
+  const off = me.value?.role !== "admin" ? t("scheduling.admins") : health.value.closed;
   const save = async (patch: SchedulingPatch) => {
     if (await change<Answer>("PATCH", "/api/scheduling", patch)) toast(t("scheduling.saved"));
     again();
@@ -41,7 +41,7 @@ export function Scheduling() {
             </label>
           ))}
         </fieldset>
-        <fieldset disabled={!!off || !x.time_slicing_available}>
+        <fieldset disabled={!!off}>
           <legend><h2>{st("slicing")}</h2></legend>
           <label>
             <input type="checkbox" name="time_slicing" checked={x.time_slicing} onChange={(e) => void save({ time_slicing: e.currentTarget.checked })} />
@@ -55,7 +55,6 @@ export function Scheduling() {
             <button>{t("save")}</button>
             <span class="muted small" id="slice-help">{st("slicing.slice.what")}</span>
           </form>
-          {!off && !x.time_slicing_available && <p class="warn small">{t("scheduling.upgrade")}</p>}
         </fieldset>
         <fieldset disabled={!!off}>
           <legend><h2>{t("scheduling.packing")}</h2></legend>
@@ -64,7 +63,7 @@ export function Scheduling() {
             {t("scheduling.packing.on")}<span class="muted small">{t("scheduling.packing.what")}</span>
           </label>
         </fieldset>
-        <fieldset disabled={!!off || !x.avoid_outside_available}>
+        <fieldset disabled={!!off}>
           <legend><h2>{t("scheduling.outside")}</h2></legend>
           <label>
             <input type="checkbox" name="avoid_outside" checked={x.avoid_outside} onChange={(e) => void save({ avoid_outside: e.currentTarget.checked })} />
@@ -73,7 +72,7 @@ export function Scheduling() {
         </fieldset>
         <p class="muted small">{off} <a href="/usage">{t("share")}</a> · <a href="/timeline">{t("reservations")}</a></p>
       </section>
-      {x.time_slicing_available && <ResumeRecords />}
+      <ResumeRecords />
     </>
   );
 }

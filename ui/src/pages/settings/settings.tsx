@@ -29,17 +29,17 @@ interface Section {
 
 const personal: Section[] = [
   { id: "you", name: () => sp("settings.you"), Part: You, help: "access" },
-  { id: "secrets", name: () => t("secrets"), Part: Secrets, help: "sharing#secrets" },
+  { id: "secrets", name: () => t("secrets"), Part: Secrets, help: "access#secrets" },
   { id: "notifications", name: () => t("notify"), Part: Notifications, help: "notifications" },
 ];
 
 const lab: Section[] = [
-  { id: "users", name: () => t("people"), Part: Users, help: "sharing#invite-a-colleague" },
+  { id: "users", name: () => t("people"), Part: Users, help: "users#invite-a-user" },
   { id: "scheduling", name: () => t("scheduling"), Part: Scheduling, help: "scheduling" },
-  { id: "tokens", name: () => t("settings.tokens"), Part: Tokens, help: "sharing#revoke-a-token", admin: true },
-  { id: "signin", name: () => t("settings.signin"), Part: Provider, help: "sign-in", admin: true },
+  { id: "tokens", name: () => t("settings.tokens"), Part: Tokens, help: "users#tokens", admin: true },
+  { id: "signin", name: () => t("settings.signin"), Part: Provider, help: "users#single-sign-on", admin: true },
   { id: "email", name: () => sp("notify.delivery"), Part: Email, help: "users#mail-server-and-links", admin: true },
-  { id: "audit", name: () => t("settings.audit"), Part: AuditLog, help: "sharing#visibility" },
+  { id: "audit", name: () => t("settings.audit"), Part: AuditLog, help: "access#what-others-can-see" },
   { id: "about", name: () => t("settings.about"), Part: About, help: "api" },
 ];
 

@@ -32,7 +32,7 @@ export default function Usage() {
   const by: By = query.get("by") === "project" ? "project" : "user";
   return (
     <>
-      <Head title={t("usage")} help="usage"><a class="button" href="/storage">{t("storage")}</a></Head>
+      <Head title={t("usage")} help="scheduling#gpu-usage"><a class="button" href="/storage">{t("storage")}</a></Head>
       <div class="body usage">
         {error ? <Empty title={<Refusal error={error} silent={t("charts.silent")} />} /> : !answer ? <Skeleton height={420} /> : !months[0] || !period ? <Empty title={t("usage.none")} /> : (
           <section class="box">

@@ -61,12 +61,12 @@ change applies to runs that start afterward.
 			if now.Rule == fsm.AccountOfPerson {
 				text += fmt.Sprintf("\nUsers without a Unix account get user IDs %d-%d", now.FirstID, now.LastID)
 				if now.AllowSetuid {
-					text += "\n" + env.Text("cli.accounts_setuid")
+					text += "\nRuns may gain privileges through setuid programs"
 				}
 			}
 			if s, err := c.Cluster(cmd.Context()); err == nil {
 				s.Accounts = now
-				text = strings.TrimSpace(text + "\n" + OtherAccounts(cmd.Context(), env.IO, c, s))
+				text = strings.TrimSpace(text + "\n" + OtherAccounts(cmd.Context(), c, s))
 			}
 			return env.DoneLines(now, text)
 		},

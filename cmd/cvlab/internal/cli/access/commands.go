@@ -11,6 +11,6 @@ import (
 func Commands(env *cli.Env) []*cobra.Command {
 	return []*cobra.Command{
 		loginCommand(env.IO), openCommand(env), certificateCommand(env), tokenCommand(env),
-		userCommand(env), readersCommand(env), secretCommand(env),
+		userCommand(env), secretCommand(env),
 	}
 }

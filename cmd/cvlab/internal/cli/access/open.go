@@ -3,7 +3,6 @@ package access
 import (
 	"context"
 	"fmt"
-	"net"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -74,19 +73,13 @@ func signInLink(ctx context.Context, c *client.Client, page string) (text, link 
 	if err != nil {
 		return "", "", err
 	}
-	remote := status.URL
-	for _, n := range status.Nodes { // older nodes send no URL
-		if host, _, err := net.SplitHostPort(n.HTTP); remote == "" && n.ID == status.Answered.ID && err == nil && !net.ParseIP(host).IsLoopback() {
-			remote = "https://" + n.HTTP
-		}
-	}
 	server := strings.TrimSuffix(c.URL(), "/")
 	login := "/login?code=" + code.Token
 	if page != "" {
 		login += "&next=" + page
 	}
 	var b strings.Builder
-	WriteSignIn(&b, server, remote, login)
+	WriteSignIn(&b, server, status.URL, login)
 	return b.String(), server + page, nil
 }
 

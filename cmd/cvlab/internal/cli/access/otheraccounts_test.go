@@ -4,7 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 )
@@ -19,11 +18,11 @@ func TestOtherAccounts(t *testing.T) {
 		{ID: "3", Name: "older"},
 		{ID: "4", Name: "voter", Account: "adm", NoExec: true},
 	}
-	if got := otherAccounts(&term.IO{}, list, status); got != "" {
+	if got := otherAccounts(list, status); got != "" {
 		t.Errorf("no other machine shares an account, but the note is %q", got)
 	}
 	list = append(list, api.Device{ID: "5", Name: "gpu5", Account: "adm"}, api.Device{ID: "6", Name: "gpu6", Account: "lab"})
-	if got := otherAccounts(&term.IO{}, list, status); !strings.Contains(got, "run as adm on gpu5, as lab on gpu6. ") || !strings.HasSuffix(got, "--account root") {
+	if got := otherAccounts(list, status); !strings.Contains(got, "start as adm on gpu5, as lab on gpu6. ") || !strings.HasSuffix(got, "--account root") {
 		t.Errorf("the note is %q", got)
 	}
 }

@@ -16,7 +16,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api/client"
 )
 
-func readersCommand(env *cli.Env) *cobra.Command {
+// ReadersCommand returns "cvlab project readers".
+func ReadersCommand(env *cli.Env) *cobra.Command {
 	var patch api.ReadersPatch
 	var private, public bool
 	c := &cobra.Command{

@@ -151,10 +151,6 @@ func nextJoin(ctx context.Context, ios *term.IO, c *client.Client, r api.TokenRe
 	if t.Expires != nil {
 		good += ", expires " + t.Expires.Local().Format(time.DateTime)
 	}
-	if t.Install == "" { // from an older node
-		ios.Hint("Run on the new machine (%s): CVLAB_JOIN_TOKEN=%s cvlab join %s", good, t.Token, peer)
-		return
-	}
 	ios.Hint("Paste this line on the new machine (%s):\n  %s\nOr run cvlab there by hand, without root:\n  CVLAB_JOIN_TOKEN=%s cvlab join %s", good, t.Install, t.Token, peer)
 }
 

@@ -44,12 +44,7 @@ For administrators, ACCOUNT and USER ID show the account of each user's runs on 
 }
 
 func printUsers(ios *term.IO, answer api.UsersAnswer) error {
-	runs := ios.Text("cli.column_runs")
-	header := []string{"NAME", "ROLE", runs, "ACCOUNT", "USER ID", "IDENTITY"}
-	if term.IsTerminal(ios.Stdout) { // scripts expect the identity last
-		header = append(header, "ACCESS")
-	}
-	t := term.NewTable(ios.Stdout, header...).Optional("IDENTITY", runs, "USER ID")
+	t := term.NewTable(ios.Stdout, "NAME", "ROLE", "RUNS", "ACCOUNT", "USER ID", "IDENTITY", "ACCESS").Optional("IDENTITY", "RUNS", "USER ID")
 	machine := ""
 	for _, u := range answer.Users {
 		role := string(cmp.Or(u.Role, u.AssignedRole))
@@ -64,7 +59,7 @@ func printUsers(ios *term.IO, answer api.UsersAnswer) error {
 			machine = u.RunsAs.Machine
 		}
 		account, id := runsAs(u)
-		t.Row([]string{u.Name, role, fmt.Sprint(u.Experiments), account, id, identity, accessOf(u)}[:len(header)]...)
+		t.Row(u.Name, role, fmt.Sprint(u.Experiments), account, id, identity, accessOf(u))
 		if u.Status == api.UserExpired {
 			t.Paint(term.Yellow, "ACCESS")
 		}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -73,14 +72,10 @@ func previewRemoval(ctx context.Context, ios *term.IO, c *client.Client, name, r
 
 func confirmRemoval(ctx context.Context, ios *term.IO, c *client.Client, name, recipient string) error {
 	removal, err := c.PreviewUserRemoval(ctx, name)
-	// A node of an older release has no preview, and responds with 404 for a user who exists.
-	if e, is := errors.AsType[*api.Error](err); is && e.Status == http.StatusNotFound {
-		term.PrintText(ios.Stderr, "Cannot preview the removal: ", e.Detail)
-	} else if err != nil {
+	if err != nil {
 		return err
-	} else {
-		printRemoval(&term.IO{Stdout: ios.Stderr}, name, recipient, removal)
 	}
+	printRemoval(&term.IO{Stdout: ios.Stderr}, name, recipient, removal)
 	agreed, err := ios.Confirm(ctx, "Remove "+term.Plain(name)+"?")
 	if err == nil && !agreed {
 		return errors.New("the user was not removed")
@@ -106,9 +101,9 @@ func printRemoval(ios *term.IO, name, recipient string, x api.UserRemoval) {
 		{x.Subscriptions > 0, "delete " + term.Count(x.Subscriptions, "notification destination")},
 		{len(x.Reservations) > 0, "cancel " + term.Count(len(x.Reservations), "reservation")},
 		{len(x.Shells) > 0, "close their shells: " + display.Ranges(x.Shells)},
-		{len(x.Held) > 0, ios.Text("cli.removal_holds", "experiments", display.Ranges(x.Held))},
-		{len(x.Running) > 0, ios.Text("cli.removal_continues", "experiments", display.Ranges(x.Running))},
-		{len(x.Machines) > 0, ios.Text("cli.removal_stays_admin", "nodes", x.Machines)},
+		{len(x.Held) > 0, "hold their pending runs: " + display.Ranges(x.Held)},
+		{len(x.Running) > 0, "let their active runs continue: " + display.Ranges(x.Running)},
+		{len(x.Machines) > 0, "leave them an administrator, because their account runs cvlab on " + strings.Join(x.Machines, ", ")},
 		{len(owned.PublicProjects) > 0, "keep their runs in the public projects: " + strings.Join(owned.PublicProjects, ", ")},
 		{len(owned.PrivateProjects) > 0, action + "private projects: " + strings.Join(owned.PrivateProjects, ", ")},
 		{len(owned.Datasets) > 0, action + "datasets: " + strings.Join(owned.Datasets, ", ")},

@@ -7,10 +7,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 )
 
-// Commands returns the commands that report and divide GPU time.
-func Commands(env *cli.Env) []*cobra.Command {
-	return []*cobra.Command{
-		timelineCommand(env), reserveCommand(env), unreserveCommand(env), limitCommand(env),
-		shareCommand(env), schedulingCommand(env), usageCommand(env),
-	}
+// GPUCommands returns the subcommands of "cvlab gpu".
+func GPUCommands(env *cli.Env) []*cobra.Command {
+	return []*cobra.Command{timelineCommand(env), usageCommand(env), shareCommand(env), reserveCommand(env), unreserveCommand(env)}
 }

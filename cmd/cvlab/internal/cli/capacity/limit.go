@@ -17,7 +17,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api/client"
 )
 
-func limitCommand(env *cli.Env) *cobra.Command {
+// LimitCommand returns "cvlab limit".
+func LimitCommand(env *cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "limit",
 		Short: "Show or change the limits of users and projects",
@@ -44,7 +45,7 @@ func printLimits(ios *term.IO, limits []api.Limit) error {
 		return "no"
 	}
 	limited := func(l api.LimitOf, amount func(int64) string) string {
-		if l.Limit == nil && l.Used != nil && term.IsTerminal(ios.Stdout) { // scripts expect the bare usage
+		if l.Limit == nil && l.Used != nil {
 			return amount(*l.Used) + " of ∞"
 		}
 		return formatLimit(l, amount)

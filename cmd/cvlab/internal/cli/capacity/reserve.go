@@ -81,9 +81,9 @@ func printReserved(ios *term.IO, r api.Reserved) error {
 
 func printReservations(ios *term.IO, found api.ReservationsAnswer) error {
 	if len(found.Reservations) == 0 {
-		return ios.DoneLines(found, ios.Text("cli.no_reservations"))
+		return ios.DoneLines(found, "No reservations. Create one with: cvlab gpu reserve MACHINE --from 14:00 --to 18:00")
 	}
-	t := term.NewTable(ios.Stdout, "ID", ios.Text("cli.column_machines"), "FOR", "FROM", "TO", "BY", "PREEMPTS", "MAY OVERLAP", "NOTE")
+	t := term.NewTable(ios.Stdout, "ID", "MACHINES", "FOR", "FROM", "TO", "BY", "PREEMPTS", "MAY OVERLAP", "NOTE")
 	now := time.Now()
 	t.Optional("BY", "NOTE", "MAY OVERLAP", "PREEMPTS")
 	for _, r := range found.Reservations {

@@ -16,7 +16,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api/client"
 )
 
-func schedulingCommand(env *cli.Env) *cobra.Command {
+// SchedulingCommand returns "cvlab admin scheduling".
+func SchedulingCommand(env *cli.Env) *cobra.Command {
 	var order, packing, slicing, outside string
 	var minSlice api.Duration
 	c := &cobra.Command{
@@ -75,31 +76,19 @@ func printScheduling(ios *term.IO, s api.Scheduling) error {
 		fsm.OrderShortest:  "favors short runs and long waits",
 		fsm.OrderSubmitted: "first come, first served",
 	}[fsm.QueueOrder(s.Order)]
-	packing := ios.Text("cli.packing_off")
+	packing := "off: runs never share a GPU"
 	if s.Packing {
-		packing = ios.Text("cli.packing_on")
+		packing = "on: small runs may share a GPU"
 	}
 	slicing := "off: runs are never paused"
 	if s.TimeSlicing {
 		slicing = "on: a resumable run may be paused at a checkpoint to let a shorter one start"
 	}
-	text := fmt.Sprintf("order         %s: %s\npacking       %s\ntime-slicing  %s", s.Order, order, packing, slicing)
-	if s.MinSlice > 0 { // an older node reports none
-		text += "\nmin-slice     " + api.DurationText(time.Duration(s.MinSlice*float64(time.Second)))
+	outside := "off: a run may start on a GPU that is used outside the queue if half of its memory is free"
+	if s.AvoidOutside {
+		outside = "on: runs wait until nobody else has used a GPU outside the queue for ten minutes"
 	}
-	// Piped output keeps the lines of the last release.
-	if s.AvoidOutsideAvailable && term.IsTerminal(ios.Stdout) {
-		outside := "off: a run may start on a GPU that is used outside the queue if half of its memory is free"
-		if s.AvoidOutside {
-			outside = "on: runs wait until nobody else has used a GPU outside the queue for ten minutes"
-		}
-		text += "\navoid-outside " + outside
-	}
-	switch {
-	case !s.Available:
-		text += "\n" + ios.Text("cli.scheduling_needs_upgrade")
-	case !s.TimeSlicingAvailable:
-		text += "\n" + ios.Text("cli.slicing_needs_upgrade")
-	}
-	return ios.DoneLines(s, text)
+	minSlice := api.DurationText(time.Duration(s.MinSlice * float64(time.Second)))
+	return ios.DoneLines(s, fmt.Sprintf("order         %s: %s\npacking       %s\ntime-slicing  %s\nmin-slice     %s\navoid-outside %s",
+		s.Order, order, packing, slicing, minSlice, outside))
 }

@@ -15,7 +15,7 @@ import (
 
 func shareCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
-		Use:   "share",
+		Use:   "fair-share",
 		Short: "Show the recent GPU usage that fair share is based on",
 		Args:  cli.NoArgs,
 		RunE:  cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.Shares, error) { return c.Shares(ctx) }, printShares),
@@ -24,7 +24,7 @@ func shareCommand(env *cli.Env) *cobra.Command {
 
 func printShares(ios *term.IO, x api.Shares) error {
 	if len(x.People) == 0 {
-		return ios.DoneLines(x, ios.Text("cli.no_shares"))
+		return ios.DoneLines(x, "No recent GPU usage and no queued runs")
 	}
 	t := term.NewTable(ios.Stdout, "USER/PROJECT", "GPU HOURS", "SHARE", "GPUS IN USE", "QUEUED")
 	rows := func(prefix string, list []api.Share) {
@@ -53,7 +53,7 @@ func ratesText(r api.Rates) (text string) {
 		of     string
 		factor float64
 	}{{"a resumable run", r.Resumable}, {"a run with high or urgent priority", r.High}} {
-		if rate.factor != 1 && rate.factor != 0 { // an older node reports 0
+		if rate.factor != 1 {
 			text += fmt.Sprintf("One GPU hour of %s is charged as %g.\n", rate.of, rate.factor)
 		}
 	}

@@ -37,7 +37,7 @@ Learn more: cvlab help scheduling`,
 
 func printTimeline(ios *term.IO, x api.Timeline) error {
 	if len(x.GPUs) == 0 {
-		return ios.DoneLines(x, ios.Text("cli.no_gpus"))
+		return ios.DoneLines(x, "No machine has a GPU. List machines with: cvlab machine list")
 	}
 	t := term.NewTable(ios.Stdout, "GPU", "NOW", "NEXT", "LATER")
 	now := x.Now.Local()
@@ -105,7 +105,7 @@ func upcoming(ios *term.IO, g api.GPUTimeline, reservations []api.Reservation, n
 		texts = append(texts, e.text)
 	}
 	if k := g.Kept; k != nil && k.Experiment != 0 && !slices.ContainsFunc(g.Spans, func(s api.Span) bool { return s.Experiment == k.Experiment }) {
-		texts = append(texts, display.Kept(ios, k, now))
+		texts = append(texts, k.Text(now))
 	}
 	return texts
 }

@@ -85,8 +85,7 @@ func printUsage(ios *term.IO, answer api.UsageAnswer, by string, daily bool) err
 		return nil
 	}
 	columns := []string{strings.ToUpper(periodName(daily)), strings.ToUpper(by), "RUNS", "FAILED", "GPU HOURS", "IDLE", "AVG WAIT", "DISK"}
-	// Piped output keeps the columns of the last release.
-	if answer.Total.OutsideGPUSeconds > 0 && term.IsTerminal(ios.Stdout) {
+	if answer.Total.OutsideGPUSeconds > 0 {
 		columns = append(columns, "OUTSIDE")
 	}
 	t := term.NewTable(ios.Stdout, columns...)

@@ -13,9 +13,8 @@ const datasetArg = "dataset name\nList datasets with: cvlab dataset list"
 // Command returns "cvlab dataset" with its subcommands.
 func Command(env *cli.Env) *cobra.Command {
 	c := &cobra.Command{
-		Use:     "dataset COMMAND",
-		Aliases: []string{"data", "datasets"},
-		Short:   "Register datasets, so that runs can use them on any machine",
+		Use:   "dataset COMMAND",
+		Short: "Register datasets, so that runs can use them on any machine",
 		Long: `A dataset is a directory that cvlab copies to the machines whose runs need it. The directory stays
 where it is, and cvlab never modifies or deletes it.
 

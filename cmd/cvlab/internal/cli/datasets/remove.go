@@ -20,9 +20,8 @@ func removeCommand(env *cli.Env) *cobra.Command {
 	var nodes []string
 	var yes bool
 	cmd := &cobra.Command{
-		Use:     "rm NAME",
-		Aliases: []string{"remove", "delete"},
-		Short:   "Unregister a dataset and delete its copies, but never the original",
+		Use:   "rm NAME",
+		Short: "Unregister a dataset and delete its copies, but never the original",
 		Long: `Unregister a dataset and delete the copies that cvlab made. Your original directory is not touched.
 With --machine, only delete the copies on that machine.
 

@@ -17,7 +17,7 @@ import (
 )
 
 // locate returns the machine and the absolute path of the directory that the user typed. node is
-// the value of --node, and localNode returns the name of this computer's node.
+// the value of --machine, and localNode returns the name of this computer's node.
 func locate(dir, node string, localNode func() (string, error)) (machine, absolute string, err error) {
 	if dir == "" {
 		return "", "", exitcode.Usagef("DIR is empty. Name the directory that contains the data")

@@ -9,8 +9,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api/client"
 )
 
-// Availability fetches when GPUs become available. It only supplements other output, and older
-// nodes lack the route, so the result is empty if the request fails.
+// Availability fetches when GPUs become available. It only supplements other output, so the
+// result is empty if the request fails.
 func Availability(ctx context.Context, c *client.Client) api.Availability {
 	free, err := c.Availability(ctx)
 	if err != nil {

@@ -94,7 +94,7 @@ var paceConditions = []api.ConditionType{api.ConditionStalled, api.ConditionPaus
 // withConditions appends to a text the conditions that it lacks, except for paceConditions and
 // those that are too long for a note.
 func withConditions(e api.Experiment, text string) string {
-	brief := e.ListConditions().Without(paceConditions...).Without(api.ConditionOutage, api.ConditionRestart, api.ConditionLoaderWait)
+	brief := e.Conditions.Without(paceConditions...).Without(api.ConditionOutage, api.ConditionRestart, api.ConditionLoaderWait)
 	for _, c := range brief {
 		if said := c.Text(time.Now()); !strings.Contains(text, said) {
 			text = joinNotes(text, said)
@@ -125,12 +125,12 @@ func WithRestart(e api.Experiment, text string) string {
 }
 
 func note(e api.Experiment) string {
-	pace := e.ListConditions().Find(paceConditions...).Message
+	pace := e.Conditions.Find(paceConditions...).Message
 	switch {
 	case e.Paused != nil:
 		return e.Paused.Reason
 	case e.Reason != "":
-		return joinNotes(e.Requeued, e.Reason)
+		return joinNotes(e.Conditions.Requeue().Text(time.Now()), e.Reason)
 	case e.Status == fsm.Running && e.Progress != nil && !e.Stalled():
 		return joinNotes(Progress(*e.Progress), pace)
 	case pace != "":

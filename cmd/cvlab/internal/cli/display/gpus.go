@@ -62,7 +62,7 @@ func GPUTable(ios *term.IO, devices []api.Device, experiments []api.Experiment, 
 			if Silent(d) {
 				g.Processes, g.Outside = nil, nil
 			}
-			users, runs := gpuUsers(ios, g, experiments, now)
+			users, runs := gpuUsers(g, experiments, now)
 			t.Row(d.Name, fmt.Sprint(g.Index), g.Name, cmp.Or(g.Capability, "-"), state, util, bar, memory, temperature, users, runs)
 		}
 	}
@@ -70,15 +70,12 @@ func GPUTable(ios *term.IO, devices []api.Device, experiments []api.Experiment, 
 }
 
 // gpuUsers returns who uses a GPU, and with which runs. A reservation follows the runs.
-func gpuUsers(ios *term.IO, g api.GPU, experiments []api.Experiment, now time.Time) (users, runs string) {
+func gpuUsers(g api.GPU, experiments []api.Experiment, now time.Time) (users, runs string) {
 	var who, what []string
-	if len(g.Holders) == 0 && g.Experiment != nil { // from an older node
-		g.Holders = []api.Holder{{Experiment: *g.Experiment}}
-	}
 	for _, h := range g.Holders {
 		run := term.ID(h.Experiment)
 		if i := slices.IndexFunc(experiments, func(e api.Experiment) bool { return e.ID == h.Experiment }); i >= 0 && len(g.Holders) == 1 {
-			run += " " + NameOn(ios.Stdout, experiments[i])
+			run += " " + Label(experiments[i])
 		}
 		if h.Share > 0 {
 			run += " (" + term.Size(h.Share) + ")"
@@ -101,7 +98,7 @@ func gpuUsers(ios *term.IO, g api.GPU, experiments []api.Experiment, now time.Ti
 	case k.Reservation == 0 && len(what) > 0:
 		what = append(what, "next "+term.ID(k.Experiment))
 	default:
-		what = append(what, Kept(ios, k, now))
+		what = append(what, k.Text(now))
 	}
 	return distinct(who), distinct(what)
 }
@@ -117,9 +114,9 @@ func distinct(list []string) string {
 }
 
 // MarkOffline sets the state of the GPUs of silent machines to offline, and removes the end times
-// of their runs. It changes nothing unless the output is text for a terminal.
+// of their runs. It changes nothing for JSON.
 func MarkOffline(ctx context.Context, ios *term.IO, c *client.Client, gpus []api.GPUTimeline) {
-	if ios.JSON || !term.IsTerminal(ios.Stdout) {
+	if ios.JSON {
 		return
 	}
 	devices, _ := c.Devices(ctx) // without them, the server's timeline stands
@@ -132,15 +129,4 @@ func MarkOffline(ctx context.Context, ios *term.IO, c *client.Client, gpus []api
 			}
 		}
 	}
-}
-
-// Kept describes for whom a GPU is reserved.
-func Kept(ios *term.IO, k *api.Kept, now time.Time) string {
-	switch {
-	case k.Reservation != 0:
-		return k.Text(now)
-	case k.Until != nil && k.Until.After(now):
-		return ios.Text("cli.reserved_until", "experiment", k.Experiment, "user", k.User, "time", api.ClockText(*k.Until, now))
-	}
-	return ios.Text("cli.reserved_until_start", "experiment", k.Experiment, "user", k.User)
 }

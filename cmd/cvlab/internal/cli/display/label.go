@@ -2,11 +2,9 @@ package display
 
 import (
 	"cmp"
-	"io"
 	"slices"
 	"strings"
 
-	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -22,16 +20,4 @@ func withoutParams(e api.Experiment) string {
 		words = words[:i]
 	}
 	return cmp.Or(strings.Join(words, " "), e.Name)
-}
-
-// NameOn returns an experiment's Label on a terminal, and its Name in piped output.
-func NameOn(w io.Writer, e api.Experiment) string { return Shown(w, e.Label, Name(e)) }
-
-// Shown returns the label of a run or sweep if it has one and w is a terminal, and otherwise name,
-// on which scripts rely.
-func Shown(w io.Writer, label, name string) string {
-	if label != "" && term.IsTerminal(w) {
-		return label
-	}
-	return name
 }

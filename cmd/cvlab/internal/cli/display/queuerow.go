@@ -16,7 +16,7 @@ import (
 	"github.com/deveronica/cvlab/ui/api/client"
 )
 
-// Row is one row of the queue on a terminal: an experiment, or the listed experiments of a sweep.
+// Row is one row of the queue: an experiment, or the listed experiments of a sweep.
 type Row struct {
 	// Members are in the order of the list.
 	Members []api.Experiment
@@ -90,7 +90,7 @@ func (r Row) IDs() (ids []uint64) {
 // most active status.
 func (r Row) Lead() api.Experiment {
 	rank := func(e api.Experiment) int {
-		if e.ListConditions().Worst().Severity == api.SeverityError || e.FrozenSince != nil {
+		if e.Conditions.Worst().Severity == api.SeverityError {
 			return -1
 		}
 		return slices.Index([]fsm.Status{fsm.Running, fsm.Pending, fsm.Held, fsm.Failed, fsm.Completed, fsm.Cancelled}, e.Status)
@@ -125,7 +125,7 @@ func (r Row) note() string {
 	return ShortNote(r.Lead())
 }
 
-// QueueTable returns a table of rows for the terminal behind ios. If title is not empty, the table
+// QueueTable returns a table of rows for the output of ios. If title is not empty, the table
 // has a further column with that title and the value of each row's lead.
 func QueueTable(ios *term.IO, rows []Row, now time.Time, title string, value func(api.Experiment) string) *term.Table {
 	header := []string{"ID", "NAME", "PARAMS", title, "STATUS", "PRIORITY", "USER", "MACHINE", "SINCE", "EXPECTED", "DISK", "NOTE"}
@@ -156,11 +156,11 @@ func QueueTable(ios *term.IO, rows []Row, now time.Time, title string, value fun
 		cells := r.cells(now)
 		params := ""
 		figure := ""
-		if unfolded && !r.Folded() {
+		if unfolded && !r.Folded() && leads[i].Sweep != nil {
 			cells[1] = withoutParams(leads[i])
 			params = Params(leads[i].Params)
 		}
-		if note := &cells[len(cells)-1]; reasons > 0 && !r.waits() {
+		if note := &cells[len(cells)-1]; t.Width > 0 && reasons > 0 && !r.waits() {
 			*note = term.Ellipsize(*note, noteWidth)
 		}
 		if title != "" {
@@ -263,7 +263,12 @@ func (r Row) summary() string {
 // Unreachable reports whether an experiment was last known to run on a machine that has since
 // stopped reporting.
 func Unreachable(e api.Experiment) bool {
-	return e.ListConditions().Has(api.ConditionUnreachable)
+	return e.Conditions.Has(api.ConditionUnreachable)
+}
+
+// outOfContact also covers an experiment that its machine reports as frozen.
+func outOfContact(e api.Experiment) bool {
+	return Unreachable(e) || e.Conditions.Has(api.ConditionFrozen)
 }
 
 // Condition is like Status, but does not call an experiment running while its machine is out of
@@ -271,7 +276,7 @@ func Unreachable(e api.Experiment) bool {
 func Condition(e api.Experiment) string {
 	switch {
 	case e.Cancelling:
-	case Unreachable(e) || e.FrozenSince != nil:
+	case outOfContact(e):
 		return "offline"
 	case e.StoppedEarly:
 		return "stopped early"
@@ -282,7 +287,7 @@ func Condition(e api.Experiment) string {
 // Expected returns an experiment's remaining time or the time until it starts, or "-" if unknown.
 func Expected(e api.Experiment, now time.Time) string {
 	switch {
-	case Unreachable(e) || e.FrozenSince != nil:
+	case outOfContact(e):
 	case e.Status == fsm.Running && e.ExpectedEnd != nil:
 		return e.ExpectedText(now)
 	case e.Status == fsm.Pending && e.ExpectedStart.Known() && e.Paused != nil:

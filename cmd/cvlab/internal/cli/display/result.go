@@ -70,19 +70,10 @@ func Fallback(r *api.Ranking) string {
 	return ""
 }
 
-// Aside returns the writer for notes about what a command prints: standard output on a terminal,
-// and otherwise standard error, so that piped output keeps its format.
-func Aside(ios *term.IO) io.Writer {
-	if term.IsTerminal(ios.Stdout) {
-		return ios.Stdout
-	}
-	return ios.Stderr
-}
-
 // PrintCaveats prints the reasons to doubt a guessed ranking, which may be nil.
 func PrintCaveats(ios *term.IO, r *api.Ranking) {
 	for _, m := range r.Caveats() {
-		term.PrintText(Aside(ios), "", m.In(ios.Wording()))
+		term.PrintText(ios.Stdout, "", m.String())
 	}
 }
 
@@ -90,7 +81,7 @@ func PrintCaveats(ios *term.IO, r *api.Ranking) {
 // correct it.
 func PrintSource(ios *term.IO, e api.Experiment) {
 	r := e.Result
-	w := Aside(ios)
+	w := ios.Stdout
 	if r == nil {
 		return
 	}
@@ -108,7 +99,7 @@ func PrintSource(ios *term.IO, e api.Experiment) {
 	}
 	goal := []string{r.Ranking.Metric + " is a guess."}
 	for _, m := range r.Ranking.Caveats() {
-		goal = append(goal, m.In(ios.Wording()))
+		goal = append(goal, m.String())
 	}
 	field("goal", strings.Join(goal, " "))
 	set := "cvlab project set " + term.ShellLine([]string{e.Project})

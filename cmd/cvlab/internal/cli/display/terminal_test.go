@@ -10,7 +10,6 @@ import (
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -32,8 +31,8 @@ func TestQueueTable(t *testing.T) {
 	member := func(id uint64, status fsm.Status) api.Experiment {
 		return api.Experiment{ID: id, Name: "wrn", Status: status, Sweep: new(uint64(3)), Params: api.Params{{Key: "seed", Value: json.RawMessage(term.ID(id))}}}
 	}
-	dead := api.Experiment{ID: 1, Name: "vit", Status: fsm.Running, ExpectedEnd: in(87), Reason: "gpu2 is unreachable. Requeuing after 5m"}
-	dead.Codes.Set("reason", message.New("api.machine_silent_lease", "node", "gpu2", "lease", "5m"))
+	dead := api.Experiment{ID: 1, Name: "vit", Status: fsm.Running, ExpectedEnd: in(87), Reason: "gpu2 is offline. Requeuing after 5m"}
+	dead.Conditions = api.Conditions{{Type: api.ConditionUnreachable, Severity: api.SeverityError, Message: dead.Reason}}
 	list := []api.Experiment{
 		dead, member(4, fsm.Running),
 		{ID: 9, Name: "ddp\x1b[2J", Status: fsm.Pending, ExpectedStart: in(19), Reason: "0 of 4 free (in use by 1 (ana) and 4)"},
@@ -46,7 +45,7 @@ func TestQueueTable(t *testing.T) {
 	ios := &term.IO{Stdout: &term.Buffer{Width: 120}}
 	wantCells(t, QueueTable(ios, Fold(list, sweeps), now, "", nil),
 		"ID NAME STATUS EXPECTED NOTE",
-		"1 vit offline - gpu2 is unreachable",
+		"1 vit offline - gpu2 is offline",
 		"sweep 3 wrn-seeds running 41m left 1 running, 2 pending of 4",
 		"9 ddp\ufffd[2J pending starts in 19m 0 of 4 free")
 	wantCells(t, QueueTable(ios, Unfold(list[3:]), now, "LOSS", func(api.Experiment) string { return "0.5" }),

@@ -21,7 +21,7 @@ assistant's configuration, and the assistant starts it automatically.
 The assistant can read everything that you can. With --write it can also submit runs
 after a preview, and cancel and retry yours. The audit log marks its actions as an assistant's.
 
-Every machine also serves MCP over HTTP at /api/mcp. Learn more: cvlab help assistants`,
+Every machine also serves MCP over HTTP at /api/mcp. Learn more: cvlab help api#coding-assistants`,
 		Args: cobra.NoArgs,
 		RunE: env.Connected(func(ctx context.Context, c *client.Client, _ []string) error {
 			return assistant.Serve(ctx, assistant.Options{Client: c, Version: cli.Version(), Write: write}, env.Stdin, env.Stdout)

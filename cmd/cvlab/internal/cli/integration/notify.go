@@ -94,7 +94,7 @@ func notifyListCommand(env *cli.Env) *cobra.Command {
 					}
 					events = strings.Join(words, ", ")
 				}
-				if len(s.Warnings) > 0 && term.IsTerminal(env.Stdout) {
+				if len(s.Warnings) > 0 {
 					s.Problem = s.Warnings[0].Message
 				}
 				t.Row(s.ID, s.User, runs, events, s.URL, s.Problem)
@@ -106,10 +106,9 @@ func notifyListCommand(env *cli.Env) *cobra.Command {
 
 func notifyRemoveCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
-		Use:     "rm ID",
-		Aliases: []string{"remove"},
-		Short:   "Remove a notification subscription",
-		Args:    cli.ExactArgs(1, "subscription ID\nList subscriptions with: cvlab notify list"),
+		Use:   "rm ID",
+		Short: "Remove a notification subscription",
+		Args:  cli.ExactArgs(1, "subscription ID\nList subscriptions with: cvlab notify list"),
 		RunE: env.Connected(func(ctx context.Context, c *client.Client, args []string) error {
 			if err := c.Unsubscribe(ctx, args[0]); err != nil {
 				return err

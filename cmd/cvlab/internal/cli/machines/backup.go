@@ -18,7 +18,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api/client"
 )
 
-func backupCommand(env *cli.Env) *cobra.Command {
+// BackupCommand returns "cvlab admin backup".
+func BackupCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "backup FILE",
 		Short: "Back up the cluster's state to a file",
@@ -42,7 +43,7 @@ secrets.`,
 				count += n
 			}
 			if err := env.Done(map[string]any{"file": args[0], "cluster": name, "experiments": count, "index": v.Index(), "time": v.Time()},
-				"Wrote and verified %s (%s, cluster %s)", args[0], env.Text("cli.run_count", "count", count), name); err != nil {
+				"Wrote and verified %s (%s, cluster %s)", args[0], term.Count(count, "run"), name); err != nil {
 				return err
 			}
 			env.Hint("If all machines are lost, restore it on a new one: cvlab admin restore %s", term.Plain(filepath.Base(args[0])))

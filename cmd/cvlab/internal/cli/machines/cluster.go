@@ -20,17 +20,17 @@ import (
 	"github.com/deveronica/cvlab/ui/api/client"
 )
 
-func devicesCommand(env *cli.Env) *cobra.Command {
+func listCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
-		Use:     "devices",
-		Aliases: []string{"nodes"},
+		Use:     "list",
+		Aliases: []string{"ls"},
 		Short:   "List machines and their GPUs, with the cluster's health",
 		Args:    cli.NoArgs,
 		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (found devicesReport, err error) {
 			if found.Devices, err = c.Devices(ctx); err == nil {
 				found.Availability = display.Availability(ctx, c)
 			}
-			if env.JSON || !term.IsTerminal(env.Stdout) || errors.Is(err, api.ErrUnreachable) {
+			if env.JSON || errors.Is(err, api.ErrUnreachable) {
 				return found, err
 			}
 			found.cluster, _ = c.Cluster(ctx)         // the machines are worth showing without it
@@ -46,17 +46,14 @@ func devicesCommand(env *cli.Env) *cobra.Command {
 type devicesReport struct {
 	api.DevicesAnswer
 	Availability api.Availability `json:"availability"`
-	// cluster is set only for a terminal.
+	// cluster is not set for JSON.
 	cluster api.ClusterStatus
 }
 
 func printDevices(ios *term.IO, found devicesReport) error {
-	tables := []*term.Table{deviceTable(ios, found.Devices)}
-	if term.IsTerminal(ios.Stdout) {
-		tables = []*term.Table{machineTable(ios, found.Devices, found.cluster)}
-		if slices.ContainsFunc(found.Devices, func(d api.Device) bool { return len(d.GPUs) > 0 }) {
-			tables = append(tables, display.GPUTable(ios, found.Devices, nil, time.Now()))
-		}
+	tables := []*term.Table{machineTable(ios, found.Devices, found.cluster)}
+	if slices.ContainsFunc(found.Devices, func(d api.Device) bool { return len(d.GPUs) > 0 }) {
+		tables = append(tables, display.GPUTable(ios, found.Devices, nil, time.Now()))
 	}
 	for i, t := range tables {
 		if i > 0 {
@@ -83,20 +80,16 @@ func printDevices(ios *term.IO, found devicesReport) error {
 	return nil
 }
 
-// machineTable lists the machines for a terminal, which shows their GPUs in a second table.
+// machineTable lists the machines without their GPUs, which have a table of their own.
 func machineTable(ios *term.IO, list []api.Device, cluster api.ClusterStatus) *term.Table {
 	t := term.NewTable(ios.Stdout, "MACHINE", "STATE", "ROLE", "LAST SEEN", "CPU", "MEMORY", "GPUS", "KIT", "RUNS", "VERSION", "ADDRESS", "ID")
+	if mixed := len(cluster.Nodes) > 0 && commonVersion(cluster) == ""; !mixed {
+		t.Optional("VERSION")
+	}
 	t.Optional("ID", "ADDRESS", "KIT", "GPUS", "LAST SEEN")
 	members := map[string]api.ClusterNode{}
-	mixed := len(cluster.Nodes) > 0 && commonVersion(cluster) == ""
 	for _, n := range cluster.Nodes {
-		if !mixed {
-			n.Version = ""
-		}
 		members[n.ID] = n
-	}
-	if !mixed {
-		t.Optional("VERSION") // omits the empty column
 	}
 	for _, d := range list {
 		state := d.State
@@ -150,65 +143,6 @@ func memberFaults(n api.ClusterNode) (text string) {
 	return text
 }
 
-// deviceTable lists the machines and their GPUs for a pipe or file.
-func deviceTable(ios *term.IO, list []api.Device) *term.Table {
-	t := term.NewTable(ios.Stdout, "NODE", "STATE", "LAST SEEN", "KIT", "CPU", "MEMORY", "GPU", "MODEL", "STATE", "UTIL", "GPU MEMORY", "RUNS")
-	for _, d := range list {
-		state := d.State
-		if d.Draining {
-			state += ", draining"
-		}
-		state += diskWords(d.DiskState)
-		heard := "never"
-		if d.LastHeard != nil {
-			heard = fmt.Sprintf("%.1fs", *d.LastHeard)
-		}
-		row := []string{d.Name, state, heard, kitMark(d.KitCode), fmt.Sprintf("%.0f%%", d.CPU.Utilization), term.Size(d.Memory.Used) + " of " + term.Size(d.Memory.Total)}
-		if d.Offline() {
-			row[4], row[5] = "-", "-"
-		}
-		withoutGPU := slices.Clone(d.Running)
-		for _, g := range d.GPUs {
-			for _, h := range g.Holders {
-				withoutGPU = slices.DeleteFunc(withoutGPU, func(id uint64) bool { return id == h.Experiment })
-			}
-			use := fmt.Sprintf("%.0f%%", g.Utilization)
-			memory := term.Size(g.MemoryUsed) + " of " + term.Size(g.MemoryTotal)
-			if g.SharedMemory {
-				memory += ", shared"
-			}
-			if d.Offline() {
-				g.State = "offline"
-				use = "-"
-				memory = "-"
-			}
-			t.Row(append(row, fmt.Sprint(g.Index), g.Name, g.State, use, memory, holders(g))...)
-			row = make([]string, len(row)) // only its first row describes the machine
-		}
-		if len(d.GPUs) == 0 || len(withoutGPU) > 0 {
-			t.Row(append(row, "-", "", "", "", "", display.IDs(withoutGPU))...)
-		}
-	}
-	return t
-}
-
-// holders names the experiments that hold a GPU, and for whom it is kept.
-func holders(g api.GPU) string {
-	var names []string
-	for _, h := range g.Holders {
-		if h.Share > 0 {
-			names = append(names, fmt.Sprintf("%d (%s)", h.Experiment, term.Size(h.Share)))
-		}
-	}
-	if len(names) == 0 && g.Experiment != nil {
-		names = append(names, term.ID(*g.Experiment))
-	}
-	if g.Kept != nil {
-		names = append(names, g.Kept.Text(time.Now()))
-	}
-	return strings.Join(names, ", ")
-}
-
 // kitMark is a kit's code as short as a table needs it: its commit, with a plus where files differ
 // from it.
 func kitMark(code string) string {
@@ -231,13 +165,13 @@ func printAlerts(ios *term.IO, list []api.Device) {
 			at := f.Since.Local().Format(time.TimeOnly)
 			lease := term.Duration(time.Duration(f.Lease * float64(time.Second)))
 			if f.Presumed {
-				lines = append(lines, ios.Text("cli.frozen_presumed", "node", d.Name, "experiment", f.Experiment, "time", at))
+				lines = append(lines, fmt.Sprintf("%s is offline; if run %d is still there, it has been frozen since %s", d.Name, f.Experiment, at))
 				continue
 			}
-			lines = append(lines, ios.Text("cli.frozen", "experiment", f.Experiment, "node", d.Name, "time", at, "lease", lease))
+			lines = append(lines, fmt.Sprintf("Run %d on %s has been frozen since %s: no contact with the cluster for %s. It resumes when the machine reconnects", f.Experiment, d.Name, at, lease))
 		}
 		for _, s := range d.Strays {
-			lines = append(lines, ios.Text("cli.frozen_orphan", "orphan", orphan(ios, s), "node", d.Name, "reason", s.Reason, "token", s.Token.String()))
+			lines = append(lines, fmt.Sprintf("Frozen %s on %s: %s. Kill it with: cvlab machine kill-orphan %s %s", orphan(s), d.Name, s.Reason, d.Name, s.Token))
 		}
 		for _, w := range d.Warnings {
 			lines = append(lines, d.Name+": "+w)
@@ -262,12 +196,12 @@ func diskWords(disk string) string {
 
 func clusterCommand(env *cli.Env) *cobra.Command {
 	c := &cobra.Command{
-		Use:   "cluster COMMAND",
-		Short: "Set up accounts and single sign-on; finish an upgrade",
+		Use:   "cluster [COMMAND]",
+		Short: "Show the leader and voters; set up accounts and sign-on",
 		Args:  cli.NoArgs,
 		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (found clusterReport, err error) {
 			found.ClusterStatus, err = c.Cluster(ctx)
-			if err == nil && found.Leader != nil && !env.JSON && term.IsTerminal(env.Stdout) {
+			if err == nil && found.Leader != nil && !env.JSON {
 				found.devices, _ = c.Devices(ctx) // only for warnings
 			}
 			return found, err
@@ -322,11 +256,11 @@ func printCluster(ios *term.IO, found clusterReport) error {
 	out := ios.Stdout
 	printClusterFields(ios, s)
 	fmt.Fprintln(out)
-	t := term.NewTable(out, ios.Text("cli.column_machine"), "ID", "ROLE", "STATE", "GPUS", "VERSION", "ADDRESS").Optional("ID", "ADDRESS")
+	t := term.NewTable(out, "MACHINE", "ID", "ROLE", "STATE", "GPUS", "VERSION", "ADDRESS").Optional("ID", "ADDRESS")
 	for _, n := range slices.SortedFunc(slices.Values(s.Nodes), byName) {
 		state := n.State + diskWords(n.Disk) + memberFaults(n)
 		gpus := fmt.Sprint(n.GPUs)
-		if n.State == "dead" && term.IsTerminal(out) {
+		if n.State == "dead" {
 			state = "offline"
 			if n.GPUs > 0 {
 				gpus += " offline"

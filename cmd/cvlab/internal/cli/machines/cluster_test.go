@@ -22,14 +22,14 @@ func TestAlertsAreLines(t *testing.T) {
 		{
 			Name:     "gpu2",
 			Frozen:   []api.Frozen{{Experiment: 3, Since: since, Lease: 300}, {Experiment: 4, Since: since, Lease: 300, Presumed: true}},
-			Strays:   []api.Stray{{Token: fsm.Token{RecoveryEpoch: 1, Index: 7}, Experiment: 5, Reason: "experiment 5 runs\x1b[2Jelsewhere"}},
+			Strays:   []api.Stray{{Token: fsm.Token{RecoveryEpoch: 1, Index: 7}, Experiment: 5, Reason: "run 5 runs\x1b[2Jelsewhere"}},
 			Warnings: []string{"2 attempt directories were put aside: a, b; they lie in /q"},
 		},
 	})
 	want := `
-Experiment 3 on gpu2 has been frozen since 19:02:00: no contact with the cluster for 5m00s. It resumes when the node reconnects
-gpu2 is unreachable; if experiment 4 is still there, it has been frozen since 19:02:00
-Frozen orphan attempt 1-7 of experiment 5 on gpu2: experiment 5 runs\ufffd[2Jelsewhere. Kill it with: cvlab node kill-orphan gpu2 1-7
+Run 3 on gpu2 has been frozen since 19:02:00: no contact with the cluster for 5m00s. It resumes when the machine reconnects
+gpu2 is offline; if run 4 is still there, it has been frozen since 19:02:00
+Frozen orphan attempt 1-7 of run 5 on gpu2: run 5 runs\ufffd[2Jelsewhere. Kill it with: cvlab machine kill-orphan gpu2 1-7
 gpu2: 2 attempt directories were put aside: a, b; they lie in /q
 `
 	if want = strings.ReplaceAll(want, `\ufffd`, "\ufffd"); out.String() != want {
@@ -81,13 +81,6 @@ func TestOnlineMachineShowsItsHeartbeatAndAllRuns(t *testing.T) {
 	}
 	if got := screen.String(); !strings.Contains(got, "2s ago") || !strings.Contains(got, "71, 72") {
 		t.Errorf("on a terminal:\n%s", got)
-	}
-	var pipe bytes.Buffer
-	if err := printDevices(&term.IO{Stdout: &pipe}, found); err != nil {
-		t.Fatal(err)
-	}
-	if got := pipe.String(); !strings.Contains(got, "2.0s") || strings.Count(got, "71") != 1 || strings.Count(got, "72") != 1 {
-		t.Errorf("in a pipe:\n%s", got)
 	}
 }
 

@@ -19,7 +19,6 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/local"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
-	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
 )
@@ -51,18 +50,17 @@ Exits with 1 if a check fails (✗), but not for a warning (!) or a skipped chec
 				dir = "" // the caller's directory says nothing about that node
 			}
 			found := local.Examine(cmd.Context(), dir, s.Node.ExcludeGPUs)
-			env.RenderFromCatalog(found)
 			for i := range found {
 				found[i].Codes = nil // --json has no codes for the local checks
 			}
 			switch {
 			case len(args) == 1:
-				found = append(found, reachPeer(cmd.Context(), env.IO, args[0])...)
+				found = append(found, reachPeer(cmd.Context(), args[0])...)
 			case err == nil || env.HasServer(s):
 				found = append(found, examineCluster(cmd.Context(), env)...)
 			}
 			if owner != "" {
-				found = append(found, local.Finding{Check: "ports", OK: true, Detail: env.Text("cli.doctor_ports_in_use", "account", owner),
+				found = append(found, local.Finding{Check: "ports", OK: true, Detail: "in use by the cvlab service, which runs as " + owner,
 					Fix: "To check its disk too, run cvlab doctor as that account"})
 			} else if here.PID == 0 && local.Supported {
 				found = append(found, freePorts(s)...)
@@ -99,7 +97,7 @@ const checkTestRun = "test job"
 
 func printFinding(ios *term.IO, f local.Finding) {
 	if f.Check == checkTestRun {
-		f.Check = ios.Text("cli.doctor_test_run")
+		f.Check = "test run"
 	}
 	w := ios.Stdout
 	mark := term.Paint(w, term.Green, "✓")
@@ -160,7 +158,7 @@ func freePorts(s config.Settings) []local.Finding {
 
 // reachPeer connects to the ports that joining needs. It knows the peer's other ports only if the
 // given one is a default.
-func reachPeer(ctx context.Context, ios *term.IO, peer string) []local.Finding {
+func reachPeer(ctx context.Context, peer string) []local.Finding {
 	addr, err := api.PeerAddress(peer)
 	if err != nil {
 		return []local.Finding{{Check: "peer", Detail: err.Error()}}
@@ -180,7 +178,7 @@ func reachPeer(ctx context.Context, ios *term.IO, peer string) []local.Finding {
 		if err != nil {
 			f.OK = false
 			f.Detail = fmt.Sprintf("port %s/tcp is unreachable: %v", port, err)
-			f.Fix = remedy(ios, err, host, port, "tcp")
+			f.Fix = remedy(err, host, port, "tcp")
 		}
 		found = append(found, f)
 	}
@@ -204,8 +202,8 @@ func examineCluster(ctx context.Context, env *cli.Env) []local.Finding {
 		asked.Fix = strings.TrimSpace(cli.Advice(err))
 		return []local.Finding{asked}
 	}
-	checked := checkMachines(ctx, env.IO, c)
-	found := []local.Finding{judgeCluster(env.IO, s, checked)}
+	checked := checkMachines(ctx, c)
+	found := []local.Finding{judgeCluster(s, checked)}
 	if devices, err := c.Devices(ctx); err == nil { // otherwise the members below report the problem
 		found = append(found, faulty(devices, checked)...)
 	}
@@ -215,35 +213,25 @@ func examineCluster(ctx context.Context, env *cli.Env) []local.Finding {
 	for _, n := range s.Nodes {
 		o.URL = "https://" + n.HTTP
 		o.Fingerprint = n.ID
-		members = append(members, examineMember(ctx, env.IO, o, n, !knowsWrongClock)...)
+		members = append(members, examineMember(ctx, o, n, !knowsWrongClock)...)
 	}
-	if env.Wording() == message.English { // pipes and JSON keep the released findings
-		members = mergeOffline(members, s.Nodes)
-	}
-	for _, f := range members {
+	for _, f := range mergeOffline(members, s.Nodes) {
 		found = append(found, f.Finding)
 	}
 	return append(found, checked...)
 }
 
 // checkMachines has the cluster run a test job on each machine.
-func checkMachines(ctx context.Context, ios *term.IO, c *client.Client) []local.Finding {
+func checkMachines(ctx context.Context, c *client.Client) []local.Finding {
 	result, err := c.Check(ctx)
 	if err == nil {
 		return result.Findings
 	}
 	f := local.Finding{Check: checkTestRun, Detail: err.Error(), Fix: strings.TrimSpace(cli.Advice(err))}
-	if rejected, ok := errors.AsType[*api.Error](err); ok {
-		switch rejected.Status {
-		case http.StatusNotFound, http.StatusMethodNotAllowed:
-			f.OK, f.Skipped = true, true
-			f.Detail = ios.Text("cli.doctor_too_old")
-			f.Fix = message.New("doctor.upgrade").String()
-		case http.StatusForbidden:
-			f.OK = true
-			f.Skipped = true
-			f.Detail = "not checked: " + rejected.Detail
-		}
+	if rejected, ok := errors.AsType[*api.Error](err); ok && rejected.Status == http.StatusForbidden {
+		f.OK = true
+		f.Skipped = true
+		f.Detail = "not checked: " + rejected.Detail
 	}
 	return []local.Finding{f}
 }
@@ -267,12 +255,12 @@ func faulty(devices []api.Device, checked []local.Finding) []local.Finding {
 }
 
 // judgeCluster sums up the cluster's health, without the advice that the checked findings repeat.
-func judgeCluster(ios *term.IO, s api.ClusterStatus, checked []local.Finding) local.Finding {
+func judgeCluster(s api.ClusterStatus, checked []local.Finding) local.Finding {
 	s.Advice = slices.DeleteFunc(slices.Clone(s.Advice), func(advice string) bool { return reported(checked, advice) })
 	f := local.Finding{Check: "cluster", OK: s.Health == api.Healthy && len(s.Problems) == 0, Detail: fmt.Sprintf("%s, %s, %s", s.Name, term.Count(len(s.Nodes), "machine"), s.Health)}
 	if !f.OK {
 		f.Detail = strings.Join(append([]string{cmp.Or(s.Trouble, f.Detail)}, s.Problems...), "; ")
-		f.Fix = ios.Text("cli.doctor_see_offline")
+		f.Fix = "See which machines are offline and how many more may fail: cvlab machine list"
 	}
 	if len(s.Advice) > 0 { // a healthy cluster may have advice too
 		f.Fix = strings.Join(s.Advice, "; ")

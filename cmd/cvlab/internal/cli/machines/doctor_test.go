@@ -1,7 +1,6 @@
 package machines
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"net/http"
@@ -12,46 +11,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/deveronica/cvlab/cmd/cvlab/internal/local"
-	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
 )
 
-// piped selects the released wording. Nothing is printed to it.
-var piped = &term.IO{}
-
-func TestOnlyTerminalsGetTheCurrentWordsOfFindings(t *testing.T) {
-	report := func(ios *term.IO) {
-		// The machine's name and the error are not cvlab's words.
-		stopped := unreached(ios, "gpu1", api.ReachTo{Name: "node", Mesh: "refused", Gossip: "refused"})
-		printFinding(ios, stopped[0].Finding)
-		printFinding(ios, local.Finding{Check: checkTestRun, Detail: "no test job.sh"})
-	}
-	var pipe bytes.Buffer
-	report(&term.IO{Stdout: &pipe})
-	want := `✗ gpu1            node is reachable, but its node is not running
-                  Start the node on that machine: cvlab up
-✗ test job        no test job.sh
-`
-	if got := pipe.String(); got != want {
-		t.Errorf("a pipe gets\n%swant\n%s", got, want)
-	}
-	var terminal term.Buffer
-	report(&term.IO{Stdout: &terminal})
-	want = `✗ gpu1            node is reachable, but cvlab is not running
-                  Start cvlab on that machine: cvlab up
-✗ test run        no test job.sh
-`
-	if got := terminal.String(); got != want {
-		t.Errorf("a terminal gets\n%swant\n%s", got, want)
-	}
-}
-
 // Each blocked port is reported with the command that opens it and the machine on which to run that
 // command.
 func TestClosedWaysAreNamed(t *testing.T) {
-	found := unreached(piped, "gpu1", api.ReachTo{Name: "gpu2", MeshPort: "10.0.0.2:8001", GossipPort: "10.0.0.2:8002",
+	found := unreached("gpu1", api.ReachTo{Name: "gpu2", MeshPort: "10.0.0.2:8001", GossipPort: "10.0.0.2:8002",
 		Mesh: "dial tcp: connection refused", UDP: "no packet came back: timeout"})
 	if len(found) != 2 {
 		t.Fatalf("found %+v, want the mesh and UDP", found)
@@ -66,10 +33,10 @@ func TestClosedWaysAreNamed(t *testing.T) {
 
 func TestOfflineMachineIsReportedOnce(t *testing.T) {
 	blocked := func(from, to string) []memberFinding {
-		return unreached(piped, from, api.ReachTo{Name: to, MeshPort: "10.0.0.2:8001", GossipPort: "10.0.0.2:8002", Mesh: "timeout", UDP: "timeout"})
+		return unreached(from, api.ReachTo{Name: to, MeshPort: "10.0.0.2:8001", GossipPort: "10.0.0.2:8002", Mesh: "timeout", UDP: "timeout"})
 	}
 	failed := func(cause string) []memberFinding {
-		return []memberFinding{unanswered(piped, api.ClusterNode{Name: "gpu2", HTTP: "10.0.0.2:8000"}, errors.New(cause))}
+		return []memberFinding{unanswered(api.ClusterNode{Name: "gpu2", HTTP: "10.0.0.2:8000"}, errors.New(cause))}
 	}
 	for _, c := range []struct {
 		name, state string
@@ -106,7 +73,7 @@ func TestNoOtherMachineRespondsForTheCheckedOne(t *testing.T) {
 	healthy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "{}") }))
 	defer healthy.Close()
 	o := client.Options{URL: broken.URL, Fallback: []client.Address{{URL: healthy.URL}}, RetryFor: time.Second}
-	found := examineMember(t.Context(), piped, o, api.ClusterNode{Name: "gpu2", HTTP: broken.Listener.Addr().String()}, false)
+	found := examineMember(t.Context(), o, api.ClusterNode{Name: "gpu2", HTTP: broken.Listener.Addr().String()}, false)
 	if len(found) != 1 || found[0].OK {
 		t.Errorf("found %+v, want one failure", found)
 	}
@@ -114,11 +81,11 @@ func TestNoOtherMachineRespondsForTheCheckedOne(t *testing.T) {
 
 func TestTwinNamesAreNamed(t *testing.T) {
 	s := api.ClusterStatus{Name: "lab", Health: api.Healthy, Nodes: []api.ClusterNode{{Name: "a"}, {Name: "b"}}}
-	if f := judgeCluster(piped, s, nil); !f.OK {
+	if f := judgeCluster(s, nil); !f.OK {
 		t.Errorf("a healthy cluster: %+v", f)
 	}
 	s.Nodes = append(s.Nodes, api.ClusterNode{Name: "a"})
-	if f := judgeCluster(piped, s, nil); f.OK || !strings.Contains(f.Fix, "--name") {
+	if f := judgeCluster(s, nil); f.OK || !strings.Contains(f.Fix, "--name") {
 		t.Errorf("two machines of one name: %+v", f)
 	}
 }

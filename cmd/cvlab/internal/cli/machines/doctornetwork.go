@@ -38,7 +38,7 @@ func memberProblem(member, detail, fix string) memberFinding {
 
 // examineMember checks that a member reaches the others, that its clock is right, and that large
 // responses arrive from it. If compareClocks is set, this machine's clock is the reference.
-func examineMember(ctx context.Context, ios *term.IO, o client.Options, n api.ClusterNode, compareClocks bool) []memberFinding {
+func examineMember(ctx context.Context, o client.Options, n api.ClusterNode, compareClocks bool) []memberFinding {
 	o.Fallback = nil // another machine's response says nothing about this one
 	c, err := client.New(o)
 	var r api.Reach
@@ -55,12 +55,12 @@ func examineMember(ctx context.Context, ios *term.IO, o client.Options, n api.Cl
 		return []memberFinding{memberProblem(n.Name, refusal.Detail, refusal.Hint)}
 	}
 	if err != nil {
-		return []memberFinding{unanswered(ios, n, err)}
+		return []memberFinding{unanswered(n, err)}
 	}
 	var found []memberFinding
 	for _, to := range r.To {
-		found = append(found, unreached(ios, n.Name, to)...)
-		found = append(found, unreachedRanks(ios, n, to)...)
+		found = append(found, unreached(n.Name, to)...)
+		found = append(found, unreachedRanks(n, to)...)
 	}
 	// The request may take seconds, so a time is wrong only if it lies outside of the request.
 	skew := max(time.Until(r.Now), began.Sub(r.Now), 0)
@@ -91,9 +91,9 @@ func isUnauthorized(err error) bool {
 }
 
 // unanswered describes a member to which this machine cannot connect.
-func unanswered(ios *term.IO, n api.ClusterNode, err error) memberFinding {
+func unanswered(n api.ClusterNode, err error) memberFinding {
 	_, port, _ := net.SplitHostPort(n.HTTP)
-	f := memberProblem(n.Name, err.Error(), remedy(ios, err, n.Name, port, "tcp"))
+	f := memberProblem(n.Name, err.Error(), remedy(err, n.Name, port, "tcp"))
 	f.isSilent = dialFailureOf(err) == noResponse
 	return f
 }
@@ -110,15 +110,15 @@ func wrongClock(n api.ClusterNode) memberFinding {
 }
 
 // unreached describes the ports of another node that a member cannot reach.
-func unreached(ios *term.IO, from string, to api.ReachTo) []memberFinding {
+func unreached(from string, to api.ReachTo) []memberFinding {
 	if strings.Contains(to.Mesh, "refused") && strings.Contains(to.Gossip, "refused") {
-		detail := ios.Text("cli.doctor_not_running", "node", to.Name)
-		return []memberFinding{memberProblem(from, detail, ios.Text("cli.doctor_start"))}
+		detail := fmt.Sprintf("%s is reachable, but cvlab is not running", to.Name)
+		return []memberFinding{memberProblem(from, detail, "Start cvlab on that machine: cvlab up")}
 	}
 	if to.From != "" {
 		host, _, _ := net.SplitHostPort(to.MeshPort)
 		detail := fmt.Sprintf("%s has moved to %s, but the cluster still knows it as %s", to.Name, to.From, host)
-		return []memberFinding{memberProblem(from, detail, ios.Text("cli.doctor_old_address", "node", to.Name))}
+		return []memberFinding{memberProblem(from, detail, fmt.Sprintf("On %s: remove the old address from cvlab's options (--advertise, --mesh, --gossip), then restart it", to.Name))}
 	}
 	var found []memberFinding
 	for _, tried := range []struct{ failure, addr, proto string }{
@@ -131,7 +131,7 @@ func unreached(ios *term.IO, from string, to api.ReachTo) []memberFinding {
 		}
 		_, port, _ := net.SplitHostPort(tried.addr)
 		detail := fmt.Sprintf("cannot reach %s at %s/%s: %s", to.Name, tried.addr, tried.proto, tried.failure)
-		f := memberProblem(from, detail, remedy(ios, errors.New(tried.failure), to.Name, port, tried.proto))
+		f := memberProblem(from, detail, remedy(errors.New(tried.failure), to.Name, port, tried.proto))
 		f.cannotReach = to.Name
 		found = append(found, f)
 	}
@@ -140,14 +140,14 @@ func unreached(ios *term.IO, from string, to api.ReachTo) []memberFinding {
 
 // unreachedRanks describes closed ports on which the ranks of a run would wait for each other
 // forever.
-func unreachedRanks(ios *term.IO, from api.ClusterNode, to api.ReachTo) []memberFinding {
+func unreachedRanks(from api.ClusterNode, to api.ReachTo) []memberFinding {
 	if to.Ranks == "" {
 		return nil
 	}
 	there, _, _ := net.SplitHostPort(to.MeshPort)
 	here, _, _ := net.SplitHostPort(from.HTTP)
 	_, err := exec.LookPath("firewall-cmd")
-	detail := fmt.Sprintf("cannot reach %s at %s/tcp: %s", to.Name, to.RankPorts, ios.Text("cli.doctor_cannot_span"))
+	detail := fmt.Sprintf("cannot reach %s at %s/tcp: multi-machine runs cannot span both machines", to.Name, to.RankPorts)
 	fix := fmt.Sprintf("On %s: %s", to.Name, openRanks(err == nil, to.RankPorts, sharedNetwork(here, there)))
 	f := memberProblem(from.Name, detail, fix)
 	f.cannotReach = to.Name
@@ -196,12 +196,12 @@ func dialFailureOf(err error) dialFailure {
 
 // remedy says what to do about an unreachable port. A machine that refuses the connection runs no
 // node, and one that does not respond has a firewall.
-func remedy(ios *term.IO, err error, host, port, proto string) string {
+func remedy(err error, host, port, proto string) string {
 	switch dialFailureOf(err) {
 	case unknownHost:
 		return "Check the host name, or use the IP address"
 	case portRefused:
-		return ios.Text("cli.doctor_start")
+		return "Start cvlab on that machine: cvlab up"
 	case noRoute:
 		return "No route to the host. Check with: ip route get " + strings.Trim(host, "[]")
 	}

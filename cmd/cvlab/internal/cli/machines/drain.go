@@ -1,6 +1,7 @@
 package machines
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -50,12 +51,12 @@ continues.`,
 			if err != nil {
 				return err
 			}
-			still := env.Text("cli.drain_idle")
+			still := "No runs are active on it"
 			if len(d.Running) > 0 {
 				still = "Still running: " + display.Ranges(d.Running) + " (use --now to checkpoint and stop)"
 			}
 			return env.Done(map[string]any{"node": args[0], "draining": true, "running": d.Running},
-				"%s", env.Text("cli.drain_started", "node", d.Name, "runs", still, "argument", args[0]))
+				"Draining %s. %s. Undo with: cvlab machine resume %s", d.Name, still, args[0])
 		}),
 	}
 	c.Flags().BoolVar(&now, "now", false, "checkpoint active runs, move them elsewhere, and wait until they have stopped")
@@ -75,7 +76,7 @@ func askUnsaved(ctx context.Context, ios *term.IO, c *client.Client, node string
 	for _, e := range d.Unsaved {
 		restart, saved := describeRestart(ctx, c, e)
 		atRisk = atRisk || !saved
-		fmt.Fprintln(ios.Stderr, term.Plain(fmt.Sprintf("Run %d %s (%s, running for %s) %s", e.ID, display.Shown(ios.Stderr, e.Label, e.Name), e.User, term.Duration(time.Since(e.Since)), restart)))
+		fmt.Fprintln(ios.Stderr, term.Plain(fmt.Sprintf("Run %d %s (%s, running for %s) %s", e.ID, cmp.Or(e.Label, e.Name), e.User, term.Duration(time.Since(e.Since)), restart)))
 	}
 	if yes || !atRisk || !term.IsTerminal(ios.Stdin) {
 		return nil
@@ -149,7 +150,7 @@ func drained(ctx context.Context, ios *term.IO, c *client.Client, node string, n
 	}
 	text := d.Name + " is drained and can be powered off"
 	for _, s := range d.Strays {
-		text += fmt.Sprintf("\nFrozen %s on %s would be lost: %s", orphan(ios, s), d.Name, s.Reason)
+		text += fmt.Sprintf("\nFrozen %s on %s would be lost: %s", orphan(s), d.Name, s.Reason)
 	}
 	return ios.DoneLines(map[string]any{"node": node, "draining": true, "running": d.Running}, text)
 }
@@ -184,15 +185,14 @@ func awaited(d api.Device, now bool) string {
 	return fmt.Sprintf("Waiting for %s on %s to finish. To checkpoint and stop now: cvlab machine drain %s --now", display.Ranges(d.Running), d.Name, d.Name)
 }
 
-func orphan(ios *term.IO, s api.Stray) string {
-	return ios.Text("cli.orphan", "token", s.Token.String(), "experiment", s.Experiment)
+func orphan(s api.Stray) string {
+	return fmt.Sprintf("orphan attempt %s of run %d", s.Token, s.Experiment)
 }
 
 func killOrphanCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
-		Use:     "kill-orphan MACHINE TOKEN",
-		Aliases: []string{"kill-stray"},
-		Short:   "Kill an orphan attempt that the cluster has no record of",
+		Use:   "kill-orphan MACHINE TOKEN",
+		Short: "Kill an orphan attempt that the cluster has no record of",
 		Long: `After a cluster is recovered or restored from a backup, a machine may still run an attempt that
 the cluster has no record of. The cluster does not adopt it, because its run may be
 running elsewhere. The attempt stays frozen and is listed by "cvlab machine list" until you kill it

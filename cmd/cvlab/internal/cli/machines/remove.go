@@ -3,9 +3,7 @@ package machines
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"net/http"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -112,9 +110,6 @@ func (d *Departure) HandOver(ctx context.Context, ios *term.IO, c *client.Client
 	defer bar.Clear()
 	for announced := false; !d.AcceptLoss; {
 		h, err := c.HandOver(ctx, node)
-		if no, ok := errors.AsType[*api.Error](err); ok && (no.Status == http.StatusNotFound || no.Status == http.StatusMethodNotAllowed) {
-			return nil // an older release has no handover
-		}
 		d.single = h.SingleCopy
 		if err != nil || h.State == api.HandoverDone || h.State == api.HandoverUnavailable {
 			return err

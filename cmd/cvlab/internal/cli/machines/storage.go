@@ -43,7 +43,7 @@ With a machine's name, list what only that machine has, and whose runs fill it.`
 }
 
 func printStorage(ios *term.IO, s api.Storage, detailed bool) error {
-	t := term.NewTable(ios.Stdout, ios.Text("cli.column_machine"), "RUNS", "COPIES", "DATASETS", "ENVS", "OTHER", "FREE", "DISK", "AT RISK")
+	t := term.NewTable(ios.Stdout, "MACHINE", "RUNS", "COPIES", "DATASETS", "ENVS", "OTHER", "FREE", "DISK", "AT RISK")
 	for _, m := range s.Machines {
 		row := []string{m.Node, "-", "-", "-", "-", "-", "-", "offline", "-"}
 		if d := m.Disk; d != nil {
@@ -63,8 +63,7 @@ func printStorage(ios *term.IO, s api.Storage, detailed bool) error {
 	safe := true
 	for _, m := range s.Machines {
 		if d := m.Disk; d != nil && d.State != "ok" {
-			advice := cmp.Or(m.Advice, "its disk is below the floor of "+bytesize.Fixed(d.Floor)) // an older server has none
-			term.PrintText(ios.Stdout, "", m.Node+" accepts no runs: "+advice)
+			term.PrintText(ios.Stdout, "", m.Node+" accepts no runs: "+m.Advice)
 		} else if m.Advice != "" {
 			term.PrintText(ios.Stdout, "", m.Advice)
 		}
@@ -117,12 +116,11 @@ func printOwners(w io.Writer, what string, owners []api.DiskOwner) {
 func printAtRisk(ios *term.IO, x api.AtRisk, detailed bool) {
 	w := ios.Stdout
 	if len(x.Experiments) > 0 && (!detailed || len(x.Largest) < len(x.Experiments)) {
-		fmt.Fprintf(w, "  %s\n", ios.Text("cli.runs", "experiments", display.Ranges(x.Experiments)))
+		fmt.Fprintf(w, "  runs %s\n", display.Ranges(x.Experiments))
 	}
 	for i := 0; detailed && i < len(x.Largest); i++ {
 		run := x.Largest[i]
-		term.PrintText(w, "  ", ios.Text("cli.storage_run",
-			"experiment", run.ID, "name", run.Name, "user", run.User, "project", run.Project, "size", bytesize.Fixed(run.Bytes)))
+		term.PrintText(w, "  ", fmt.Sprintf("run %d %s (%s, project %s): %s", run.ID, run.Name, run.User, run.Project, bytesize.Fixed(run.Bytes)))
 	}
 	for _, t := range x.Trees {
 		text := fmt.Sprintf("%s %s (%s): %s", t.Kind, cmp.Or(t.Name, "of another user"), t.User, bytesize.Fixed(t.Bytes))

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -71,7 +70,7 @@ func upgrade(ctx context.Context, env *cli.Env, path string, dryRun bool) error 
 	if err != nil {
 		return err
 	}
-	plan := planUpgrade(ctx, env.IO, c, status, program)
+	plan := planUpgrade(ctx, c, status, program)
 	warnOfPackages(env.IO, plan)
 	if dryRun {
 		if env.JSON {
@@ -147,9 +146,6 @@ func sendProgram(ctx context.Context, ios *term.IO, c *client.Client, path strin
 	bar := term.NewTransfer(ios.Stderr, "Uploading "+filepath.Base(path), info.Size())
 	program, err := c.SendProgram(ctx, io.TeeReader(file, bar), keep)
 	bar.Clear()
-	if no, refused := errors.AsType[*api.Error](err); refused && (no.Status == http.StatusNotFound || no.Status == http.StatusMethodNotAllowed) {
-		return program, fmt.Errorf("the version at %s is too old for cvlab upgrade\nReplace the binary and restart cvlab manually, one machine at a time", c.URL())
-	}
 	if err != nil {
 		return program, fmt.Errorf("%s: %w; no machine was upgraded", filepath.Base(path), err)
 	}
@@ -255,23 +251,19 @@ const (
 
 // planUpgrade queries each machine's binary. Machines to upgrade come first in the plan, with the
 // leader last among them.
-func planUpgrade(ctx context.Context, ios *term.IO, c *client.Client, status api.ClusterStatus, program api.Program) []machineUpgrade {
+func planUpgrade(ctx context.Context, c *client.Client, status api.ClusterStatus, program api.Program) []machineUpgrade {
 	var plan []machineUpgrade
 	for _, n := range status.Nodes {
 		x := machineUpgrade{node: n}
 		if n.State != "alive" {
 			x.do = stepAway
-			x.why = ios.Text("cli.upgrade_offline")
+			x.why = "offline; rerun the upgrade when it is back online"
 			plan = append(plan, x)
 			continue
 		}
 		var err error
 		x.of, err = c.ProgramOf(ctx, n.ID)
-		no, refused := errors.AsType[*api.Error](err)
 		switch {
-		case refused && no.Status < 500:
-			x.do = stepHand
-			x.why = no.Detail // a binary that predates upgrade support
 		case err != nil:
 			x.do = stepAway
 			x.why = err.Error()
@@ -315,7 +307,7 @@ func replaced(plan []machineUpgrade) (list []machineUpgrade) {
 // printPlan lists the steps in order, followed by the machines that are skipped.
 func printPlan(ios *term.IO, program api.Program, plan []machineUpgrade) error {
 	fmt.Fprintf(ios.Stdout, "cvlab %s for %s\n\n", term.Plain(program.Version), program.Platform)
-	t := term.NewTable(ios.Stdout, "STEP", ios.Text("cli.column_machine"), "FROM", "ACTION")
+	t := term.NewTable(ios.Stdout, "STEP", "MACHINE", "FROM", "ACTION")
 	for i, x := range plan {
 		step := "-"
 		what := x.why
@@ -344,10 +336,10 @@ func printByHand(ios *term.IO, plan []machineUpgrade) {
 		}
 		fmt.Fprintf(ios.Stdout, "\nUpgrade %s manually (%s):\n", term.Plain(x.node.Name), term.Plain(x.why))
 		if x.of.PreparedFile == "" {
-			fmt.Fprintf(ios.Stdout, "  %s\n", ios.Text("cli.upgrade_replace"))
+			fmt.Fprintln(ios.Stdout, "  Replace its cvlab binary with this one, then restart cvlab: systemctl restart cvlab")
 			continue
 		}
 		fmt.Fprintf(ios.Stdout, "  %s\n", term.Plain(term.ShellLine([]string{"install", "-m", "755", x.of.PreparedFile, x.of.File})))
-		fmt.Fprintf(ios.Stdout, "  %s\n", ios.Text("cli.upgrade_restart"))
+		fmt.Fprintln(ios.Stdout, "  Then restart cvlab with the same options. Runs continue.")
 	}
 }

@@ -98,7 +98,7 @@ func retryCommand(env *cli.Env) *cobra.Command {
 
 // retryFlags defines the flags for the options of a submission that a retry can change.
 func retryFlags(flags *pflag.FlagSet, o *api.RetryOptions) {
-	help := func(key string) string { return message.New("option." + key).In(message.English) }
+	help := func(key string) string { return message.New("option." + key).String() }
 	number := func(name string, to **int) {
 		flags.Func(name, help(name), func(text string) error {
 			n, err := strconv.Atoi(text)

@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -22,7 +23,7 @@ func TestNewConditionIsPrinted(t *testing.T) {
 	show := func(ios *term.IO) error { return printDetail(ios, 7, shown{Detail: api.Detail{Experiment: e}}) }
 
 	wantPrinted(t, func(ios *term.IO) error { return printWhy(ios, 7, explanation{Explanation: why}) }, text+" "+remedy)
-	wantPrinted(t, func(ios *term.IO) error { return printQueue(ios, api.Queue{Experiments: []api.Experiment{e}}, "queue") }, "Slow; "+text)
+	wantPrinted(t, printing(api.Queue{Experiments: []api.Experiment{e}}), "Slow; "+text)
 	wantPrinted(t, show, "why Slow; "+text)
 	if got := strings.Join(briefWhy(why, 0, time.Now()), "\n"); !strings.HasPrefix(got, "running\n"+text+"\n"+remedy+"\n") {
 		t.Errorf("the brief explanation lacks the worst condition:\n%s", got)
@@ -33,16 +34,12 @@ func TestNewConditionIsPrinted(t *testing.T) {
 	}
 }
 
-// An older node sends no list of conditions, but only the fields that repeat them.
-func TestPipedWhyKeepsItsOrder(t *testing.T) {
-	now := time.Now()
+func TestWhyExplainsTheActivityByThePace(t *testing.T) {
 	why := api.Explanation{
-		ID: 7, Status: fsm.Running, Sentence: "running", Requeued: "requeued", Pausing: &api.Pause{Reason: "pausing"}, Warning: "warning",
-		Outage:   &api.Outage{Node: "gpu2", State: api.StartedOver, Nodes: []string{"gpu3", "gpu4"}, RestartedAt: &now},
-		Activity: "activity", Slow: &api.Slowdown{Sentence: "slow"}, LoaderWait: &api.LoaderWait{Sentence: "loader"},
-		Left: &api.Estimate{At: now, Basis: "its pace"}, Hints: []string{"hint"}, Waited: []string{"waited"},
+		ID: 7, Status: fsm.Running, Sentence: "running", Activity: "activity",
+		Conditions: slices.Concat(condition(api.ConditionSlow, "slow"), condition(api.ConditionWarning, "warning")),
+		Left:       &api.Estimate{At: time.Now(), Basis: "its pace"}, Hints: []string{"hint"}, Waited: []string{"waited"},
 	}
-	want := "running requeued pausing warning gpu2 went offline; started over on gpu3, gpu4 at " + api.ClockText(now, time.Now()) +
-		" activity slow loader Expected to finish any moment, based on its pace hint waited"
+	const want = "running warning activity slow Expected to finish any moment, based on its pace hint waited"
 	wantPrinted(t, func(ios *term.IO) error { return printWhy(ios, 7, explanation{Explanation: why}) }, want)
 }

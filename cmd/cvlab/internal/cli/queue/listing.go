@@ -25,7 +25,7 @@ type lister struct {
 	fold bool
 }
 
-// listing is a page of experiments with its rows for a terminal.
+// listing is a page of experiments with its rows.
 type listing struct {
 	page api.Queue
 	sort string
@@ -45,9 +45,6 @@ func (l lister) fetch(ctx context.Context) (listing, error) {
 	if err != nil {
 		return listing{}, err
 	}
-	if (q.Since != "" && page.Since == nil) || (q.Until != "" && page.Until == nil) {
-		return listing{}, fmt.Errorf("%s runs an older cvlab that does not support --since and --until\nUpgrade it, or choose another machine with --server", l.client.URL())
-	}
 	rows := display.Unfold(page.Experiments)
 	if l.fold {
 		rows = display.Fold(page.Experiments, display.Sweeps(ctx, l.client, page.Experiments))
@@ -57,28 +54,16 @@ func (l lister) fetch(ctx context.Context) (listing, error) {
 	return listing{page: page, sort: q.Sort, rows: shown, more: more, searched: q.Text != "" || len(q.IDs) > 0}, nil
 }
 
-// print prints the list in the format of the output: JSON, a terminal, or a pipe.
+// print prints the list as JSON or as a table.
 func (x listing) print(ios *term.IO) error {
-	switch {
-	case ios.JSON:
+	if ios.JSON {
 		return ios.PrintJSON(x.page)
-	case !term.IsTerminal(ios.Stdout):
-		x.notePipe(ios)
-		return printQueue(ios, x.page, x.sort)
 	}
 	if err := x.printRows(ios); err != nil {
 		return err
 	}
 	x.printHint(ios)
 	return nil
-}
-
-// notePipe tells a person who pipes finished runs into grep that their labels are not there.
-func (x listing) notePipe(ios *term.IO) {
-	isLabeled := func(e api.Experiment) bool { return e.Label != "" && e.Status.Ended() }
-	if term.IsTerminal(ios.Stderr) && !x.searched && slices.ContainsFunc(x.page.Experiments, isLabeled) {
-		fmt.Fprintln(ios.Stderr, "note: a pipe gets no scripts or parameters. To find a run by those: cvlab queue 'lr=0.1'")
-	}
 }
 
 func (x listing) printRows(ios *term.IO) error {

@@ -37,11 +37,10 @@ type overview struct {
 	// Next holds the forecasts for the first pending experiments, one per sweep.
 	Next []api.Explanation `json:"next"`
 	// Curves holds the main metric of each running experiment that is not part of a sweep.
-	Curves map[uint64][]api.Number `json:"curves"`
-	GPUs   []api.GPUTimeline       `json:"gpus"`
-	Share  api.Share               `json:"share"`
-	// Availability is empty if the server is too old to report it.
-	Availability api.Availability `json:"availability"`
+	Curves       map[uint64][]api.Number `json:"curves"`
+	GPUs         []api.GPUTimeline       `json:"gpus"`
+	Share        api.Share               `json:"share"`
+	Availability api.Availability        `json:"availability"`
 }
 
 // Limits on the requests of cvlab mine.
@@ -54,9 +53,8 @@ const (
 func mineCommand(env *cli.Env) *cobra.Command {
 	var since string
 	c := &cobra.Command{
-		Use:     "mine",
-		Aliases: []string{"home"},
-		Short:   "Show your recent results, your queue and free GPUs",
+		Use:   "mine",
+		Short: "Show your recent results, your queue and free GPUs",
 		Long: `Show an overview of your runs, with one line per sweep.
 
 It lists the runs that finished since you last ran it on this computer, or in the last

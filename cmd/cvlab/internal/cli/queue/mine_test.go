@@ -35,7 +35,7 @@ func TestKeptGPUsAreNotFree(t *testing.T) {
 		{Name: "b", Index: 0, State: "unavailable"},
 	}}, now)
 	got := strings.Join(strings.Fields(out.String()), " ")
-	for _, want := range []string{"1 of 4 GPUs free: a:0 USED BY", "ana 1 ~" + api.ClockText(now.Add(time.Hour), now) + " a:2", "reserved for experiment 315 of tom", "(unavailable) 1", "25% (1.5 GPU hours)"} {
+	for _, want := range []string{"1 of 4 GPUs free: a:0 USED BY", "ana 1 ~" + api.ClockText(now.Add(time.Hour), now) + " a:2", "reserved for run 315 of tom", "(unavailable) 1", "25% (1.5 GPU hours)"} {
 		if err != nil || !strings.Contains(got, want) {
 			t.Errorf("got %q, %v; want %q in it", got, err, want)
 		}

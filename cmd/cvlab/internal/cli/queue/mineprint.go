@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -40,12 +41,12 @@ func printOverview(ios *term.IO, o overview, now time.Time) error {
 		t := term.NewTable(ios.Stdout, append([]string{"ID", "NAME"}, part.columns...)...)
 		t.Truncated("NAME")
 		for _, line := range part.lines {
-			names := []string{term.ID(line[0].ID), display.Shown(ios.Stdout, line[0].Label, line[0].Name)}
+			names := []string{term.ID(line[0].ID), cmp.Or(line[0].Label, line[0].Name)}
 			if s := x.sweep(line[0]); s != nil {
-				names = []string{"sweep " + term.ID(s.ID), display.Shown(ios.Stdout, s.Label, s.Name)}
+				names = []string{"sweep " + term.ID(s.ID), cmp.Or(s.Label, s.Name)}
 			}
 			cells := part.cells(line, now)
-			if term.IsTerminal(ios.Stdout) && slices.ContainsFunc(line, display.Unreachable) {
+			if slices.ContainsFunc(line, display.Unreachable) {
 				cells[1] = "unknown" // the remaining time
 				if len(line) == 1 {
 					cells[0] = display.Condition(line[0])
@@ -77,8 +78,7 @@ func (x overviewCells) best(e api.Experiment) string {
 		if s.Best == nil || s.Ranking == nil {
 			return ""
 		}
-		return x.ios.Text("cli.sweep_best", "metric", s.Ranking.Metric, "value", display.Number(api.Number(s.Best.Value)),
-			"experiment", display.BestRun(s.Best.ID, s.Best.Failed)) + display.Fallback(s.Ranking)
+		return fmt.Sprintf("best %s %s (run %s)", s.Ranking.Metric, display.Number(api.Number(s.Best.Value)), display.BestRun(s.Best.ID, s.Best.Failed)) + display.Fallback(s.Ranking)
 	}
 	return display.Result(e.Result)
 }
@@ -114,7 +114,7 @@ func (x overviewCells) endedCells(line []api.Experiment, now time.Time) []string
 	result := x.best(e)
 	if i := slices.IndexFunc(line, func(e api.Experiment) bool { return e.Status == fsm.Failed }); e.Sweep != nil && i >= 0 {
 		result = strings.TrimPrefix(fmt.Sprintf("%s; %d failed: %s", result, line[i].ID, display.Note(line[i])), "; ")
-	} else if e.Sweep == nil && (e.Status != fsm.Completed || e.Warning != "") {
+	} else if e.Sweep == nil && (e.Status != fsm.Completed || e.Conditions.Has(api.ConditionWarning)) {
 		result = display.Note(e)
 	} else if e.Sweep == nil {
 		result = display.WithRestart(e, result)
@@ -128,21 +128,18 @@ func (x overviewCells) runningCells(line []api.Experiment, now time.Time) []stri
 	left := line[0].ExpectedEnd.LeftText(now)
 	if s := x.sweep(e); s != nil {
 		ended := s.Counts[fsm.Completed] + s.Counts[fsm.Failed] + s.Counts[fsm.Cancelled]
-		progress = fmt.Sprintf("%d of %d finished, %s", ended, s.Total, runningCounts(x.ios, line))
+		progress = fmt.Sprintf("%d of %d finished, %s", ended, s.Total, runningCounts(line))
 		left = s.ExpectedEnd.LeftText(now)
 	} else if e.Progress != nil {
 		progress = display.Progress(*e.Progress)
 	}
-	note := e.Reason
-	if note == "" && e.Pausing != nil {
-		note = e.Pausing.Reason
-	}
-	if i := slices.IndexFunc(line, func(e api.Experiment) bool { return e.Restart != nil && e.Restart.Doubtful }); i >= 0 {
+	note := cmp.Or(e.Reason, e.Conditions.Find(api.ConditionPausing).Message)
+	if i := slices.IndexFunc(line, func(e api.Experiment) bool { return e.Conditions.Has(api.ConditionRestart) }); i >= 0 {
 		note = display.WithRestart(line[i], note)
 	}
 	if i := slices.IndexFunc(line, func(e api.Experiment) bool { return e.Stalled() }); i >= 0 {
 		left = "unknown"
-		note = fmt.Sprintf("%s (cvlab why %d)", line[i].Progress.Stall.Sentence, line[i].ID)
+		note = fmt.Sprintf("%s (cvlab why %d)", line[i].Conditions.Find(api.ConditionStalled).Message, line[i].ID)
 		if x.sweep(e) == nil {
 			progress = "stalled"
 		}
@@ -151,19 +148,19 @@ func (x overviewCells) runningCells(line []api.Experiment, now time.Time) []stri
 }
 
 // runningCounts counts running experiments, separately from those on unreachable machines.
-func runningCounts(ios *term.IO, line []api.Experiment) string {
+func runningCounts(line []api.Experiment) string {
 	reachable := len(slices.DeleteFunc(slices.Clone(line), display.Unreachable))
 	if reachable == len(line) {
 		return fmt.Sprintf("%d running", reachable)
 	}
-	offline := ios.Text("cli.offline_count", "count", len(line)-reachable)
+	offline := fmt.Sprintf("%d offline", len(line)-reachable)
 	return strings.TrimSuffix(fmt.Sprintf("%s, %d running", offline, reachable), ", 0 running")
 }
 
 func (x overviewCells) waitingCells(line []api.Experiment, now time.Time) []string {
 	forecast := display.Note(line[0])
 	if i := slices.IndexFunc(x.Next, func(why api.Explanation) bool { return why.ID == line[0].ID }); i >= 0 {
-		forecast = strings.TrimPrefix(x.Next[i].Requeued+" · "+x.Next[i].Headline(now), " · ")
+		forecast = strings.TrimPrefix(x.Next[i].Conditions.Requeue().Text(now)+" · "+x.Next[i].Headline(now), " · ")
 	}
 	return []string{statesOf(line), forecast}
 }
@@ -196,7 +193,7 @@ func printGPUUsers(ios *term.IO, x overview, now time.Time) error {
 			}
 			continue
 		case g.Kept != nil:
-			who = display.Kept(ios, g.Kept, now)
+			who = g.Kept.Text(now)
 		case g.State == "idle":
 			free = append(free, name)
 			continue
@@ -206,7 +203,7 @@ func printGPUUsers(ios *term.IO, x overview, now time.Time) error {
 	term.PrintText(ios.Stdout, "", strings.TrimSuffix(fmt.Sprintf("%d of %s free: %s", len(free), term.Count(len(x.GPUs), "GPU"), strings.Join(free, " ")), ": "))
 	display.PrintAvailability(ios, x.Availability, now)
 	if len(held) > 0 {
-		t := term.NewTable(ios.Stdout, "USED BY", "GPUS", "UNTIL", ios.Text("cli.column_where"))
+		t := term.NewTable(ios.Stdout, "USED BY", "GPUS", "UNTIL", "WHERE")
 		for _, who := range slices.Sorted(maps.Keys(held)) {
 			h := held[who]
 			until := "-"

@@ -50,7 +50,7 @@ func moveCommand(env *cli.Env) *cobra.Command {
 			if err := project.Value.Set(""); err != nil { // it does not select
 				return err
 			}
-		case term.IsTerminal(env.Stdout): // in a script, the server rejects the position
+		default:
 			return cli.UsageError(cmd, "Missing destination: project=NAME for finished runs, or up, down, top, bottom or before=ID for pending ones")
 		}
 		if err := s.RunsThen("run IDs or position, such as 3 5-9 top")(cmd, args); err != nil {

@@ -14,13 +14,13 @@ func TestPausedRunIsPrinted(t *testing.T) {
 	now := time.Now()
 	start := &api.Estimate{At: now.Add(40*24*time.Hour + 30*time.Minute), Basis: "the queue"}
 	clock := api.ClockText(start.At, now)
-	pause := &api.Pause{Since: now.Add(-50*time.Hour - time.Minute), For: 9, Reason: "Paused to let experiment 9 of bob run"}
+	pause := &api.Pause{Since: now.Add(-50*time.Hour - time.Minute), For: 9, Reason: "Paused to let run 9 of bob start"}
 	e := api.Experiment{ID: 7, Name: "vit", User: "ana", Status: fsm.Pending, Priority: fsm.Normal, Position: 2, Reason: "all 4 GPUs busy", Paused: pause, ExpectedStart: start}
-	lost := api.Experiment{ID: 8, Status: fsm.Pending, Reason: "all 4 GPUs busy", Requeued: "Requeued: gpu2 went offline"}
+	lost := api.Experiment{ID: 8, Status: fsm.Pending, Reason: "all 4 GPUs busy", Conditions: condition(api.ConditionOutage, "gpu2 went offline")}
 
 	page := api.Queue{Experiments: []api.Experiment{e, lost}, Counts: map[fsm.Status]int{fsm.Pending: 2}, Paused: 1}
-	wantPrinted(t, func(ios *term.IO) error { return printQueue(ios, page, "queue") }, "2 pending (1 paused)",
-		"7 vit paused normal ana - 2d02h ago continues at ~"+clock+" "+pause.Reason, "start unknown Requeued: gpu2 went offline; all 4 GPUs busy")
+	wantPrinted(t, printing(page), "2 pending (1 paused)",
+		"7 vit paused - ana - 2d02h ago continues in 40d00h - "+pause.Reason, "gpu2 went offline; all 4 GPUs busy")
 
 	d := api.Detail{Experiment: e, Resumable: api.Resumable{Value: true, Reason: "its owner declared it"}}
 	wantPrinted(t, func(ios *term.IO) error { return printDetail(ios, 7, shown{Detail: d}) },
@@ -36,7 +36,7 @@ func TestPausedRunIsPrinted(t *testing.T) {
 }
 
 func TestWhyExplainsAMissingEstimate(t *testing.T) {
-	const overrun = "experiment 47 runs far longer than expected"
+	const overrun = "run 47 is taking far longer than expected"
 	for status, want := range map[fsm.Status]string{fsm.Pending: "No start estimate: ", fsm.Running: "Remaining time unknown: "} {
 		why := explanation{Explanation: api.Explanation{Status: status, NoEstimate: overrun}}
 		wantPrinted(t, func(ios *term.IO) error { return printWhy(ios, 7, why) }, want+overrun)

@@ -3,9 +3,7 @@ package queue
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -35,7 +33,7 @@ func queueCommand(env *cli.Env) *cobra.Command {
 	f := queueFlags{}
 	c := &cobra.Command{
 		Use:     "queue [ID… | FILTER]",
-		Aliases: []string{"ls", "status"},
+		Aliases: []string{"ls"},
 		Short:   "List active and queued runs, or find any run by a filter",
 		Long: `List active and queued runs. With IDs, a filter, --all, --status, --sweep, --since or --until,
 finished runs are included too. Dates are in this machine's time zone.
@@ -131,17 +129,7 @@ func figure(sort string) (column string, of func(api.Experiment) string) {
 	kind, key, _ := strings.Cut(sort, ".")
 	switch kind {
 	case "params":
-		return strings.ToUpper(key), func(e api.Experiment) string {
-			if e.SortValue != "" {
-				return e.SortValue
-			}
-			for _, p := range e.Params { // from an older server
-				if p.Key == key || strings.HasSuffix(p.Key, "."+key) {
-					return strings.Trim(string(p.Value), `"`)
-				}
-			}
-			return ""
-		}
+		return strings.ToUpper(key), func(e api.Experiment) string { return e.SortValue }
 	case "best", "metrics", "min", "max":
 		column = strings.ToUpper(sort)
 		switch kind {
@@ -177,55 +165,4 @@ func printSpan(ios *term.IO, page api.Queue) {
 	if len(words) > 0 {
 		fmt.Fprintf(ios.Stdout, "%s: ", strings.Join(words, ", "))
 	}
-}
-
-// printQueue prints the list for a pipe or file, with every experiment and column in full.
-func printQueue(ios *term.IO, page api.Queue, sort string) error {
-	printSpan(ios, page)
-	display.PrintCounts(ios, page.Counts, page.Paused)
-	if len(page.Experiments) == 0 {
-		return nil
-	}
-	fmt.Fprintln(ios.Stdout)
-	now := time.Now()
-	sized := slices.ContainsFunc(page.Experiments, func(e api.Experiment) bool { return e.DiskBytes > 0 })
-	columns := []string{"ID", "NAME", "STATUS", "PRIORITY", "USER", "NODE", "SINCE", "DISK", "NOTE"}
-	disk := slices.Index(columns, "DISK")
-	if !sized {
-		columns = slices.Delete(columns, disk, disk+1)
-	}
-	timed := slices.ContainsFunc(page.Experiments, func(e api.Experiment) bool { return e.ExpectedText(now) != "" })
-	if timed {
-		columns = slices.Insert(columns, disk, "EXPECTED")
-	}
-	value, of := figure(sort)
-	if value != "" {
-		columns = slices.Insert(columns, 2, value)
-	}
-	t := term.NewTable(ios.Stdout, columns...)
-	for _, e := range page.Experiments {
-		row := []string{term.ID(e.ID), display.Name(e), display.Status(e), e.Priority.String(), e.User, display.Where(e), display.Since(e, now), term.Size(e.DiskBytes), display.Note(e)}
-		switch {
-		case !sized:
-			row = slices.Delete(row, disk, disk+1)
-		case e.FilesDeleted != nil:
-			row[disk] = "deleted"
-		case e.DiskBytes == 0:
-			row[disk] = "-"
-		}
-		if timed {
-			row = slices.Insert(row, disk, cmp.Or(e.ExpectedText(now), "-"))
-		}
-		if value != "" {
-			row = slices.Insert(row, 2, of(e))
-		}
-		t.Row(row...)
-	}
-	if err := t.Flush(); err != nil {
-		return err
-	}
-	if page.Next != "" {
-		fmt.Fprintf(ios.Stdout, "Showing the first %d. Use --limit to show more\n", len(page.Experiments))
-	}
-	return nil
 }

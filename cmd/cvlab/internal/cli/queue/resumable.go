@@ -92,9 +92,6 @@ func listResumeRecords(env *cli.Env, cmd *cobra.Command, s *cli.Selection) error
 func showResumable(env *cli.Env, cmd *cobra.Command, id uint64) error {
 	return cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.Resumable, error) {
 		d, err := c.Get(ctx, id)
-		if err == nil && d.Resumable.Option == "" {
-			err = fmt.Errorf("%s runs an older cvlab without time-slicing\nUpgrade it, or choose another machine with --server", c.URL())
-		}
 		return d.Resumable, err
 	}, func(ios *term.IO, r api.Resumable) error {
 		_, err := fmt.Fprintln(ios.Stdout, term.Plain(resumableText(r)))
@@ -118,7 +115,7 @@ func printResumeRecords(ios *term.IO, found api.ResumeRecords) error {
 	if len(found.Records) == 0 {
 		return ios.Done(found, "No program has been seen to resume or start over. Declare a run resumable with: cvlab resumable ID yes")
 	}
-	t := term.NewTable(ios.Stdout, "USER", "PROGRAM", "OBSERVED", ios.Text("cli.column_run"), "WHEN")
+	t := term.NewTable(ios.Stdout, "USER", "PROGRAM", "OBSERVED", "RUN", "WHEN")
 	now := time.Now()
 	for _, r := range found.Records {
 		verdict := "resumed"

@@ -21,7 +21,7 @@ import (
 func showCommand(env *cli.Env) *cobra.Command {
 	ask := func(ctx context.Context, c *client.Client, id uint64) (d shown, err error) {
 		d.Detail, err = c.Get(ctx, id)
-		if err == nil && len(d.Attempts) > 0 && !env.JSON && term.IsTerminal(env.Stdout) {
+		if err == nil && len(d.Attempts) > 0 && !env.JSON {
 			d.devices, _ = c.Devices(ctx) // without them, GPUs are shown by UUID
 		}
 		return d, err
@@ -49,19 +49,16 @@ func printDetail(ios *term.IO, _ uint64, d shown) error {
 			term.PrintText(out, prefix, value)
 		}
 	}
-	status := display.Status(d.Experiment)
-	if term.IsTerminal(out) {
-		status = display.Condition(d.Experiment)
-	}
-	if term.IsTerminal(out) && display.Unreachable(d.Experiment) {
+	if display.Unreachable(d.Experiment) {
 		d.ExpectedEnd = nil
 	}
-	line(ios.Text("cli.label_run"), fmt.Sprintf("%d  %s", d.ID, display.Shown(ios.Stdout, d.Label, d.Name)))
-	line("status", status)
+	line("run", fmt.Sprintf("%d  %s", d.ID, cmp.Or(d.Label, d.Name)))
+	line("status", display.Condition(d.Experiment))
 	restart := cmp.Or(d.Restart, &api.Restart{}).Sentence
-	d.Restart = nil // it has a line of its own
-	conditions := d.ListConditions()
-	d.Requeued = conditions.Find(api.ConditionRequeued).Message // an outage replaces it
+	conditions := d.Conditions
+	// These have lines of their own.
+	d.Restart = nil
+	d.Conditions = conditions.Without(api.ConditionOutage)
 	line("why", display.Note(d.Experiment))
 	line("outage", conditions.Find(api.ConditionOutage).Text(time.Now()))
 	line("restart", restart)
@@ -80,7 +77,7 @@ func printDetail(ios *term.IO, _ uint64, d shown) error {
 	if d.Sweep != nil {
 		line("sweep", fmt.Sprintf("%d  %s", *d.Sweep, display.Params(d.Params)))
 	}
-	printCommand(ios, line, &d.Detail)
+	printCommand(line, &d.Detail)
 	if x := d.Continues; x != nil && x.StartedOver {
 		line("continues", fmt.Sprintf("nothing: it was to continue run %d, but started over", x.Experiment))
 	} else if x != nil {
@@ -91,7 +88,7 @@ func printDetail(ios *term.IO, _ uint64, d shown) error {
 	if d.Like != 0 {
 		line("like", term.ID(d.Like))
 	}
-	printOptions(ios, line, d.Spec.Options)
+	printOptions(line, d.Spec.Options)
 	for _, f := range d.Spec.ChosenFiles {
 		line("file", display.ChosenFile(f))
 	}
@@ -201,34 +198,30 @@ func protectionText(p *api.Protection, now time.Time) string {
 	return "the save from " + age + " ago; a newer one is copied within " + bound
 }
 
-// printAttempts prints the attempts and the ranks of each. A terminal shows every error only once,
-// and describes GPUs and checkpoints in the user's terms.
+// printAttempts prints the attempts and the ranks of each. It shows every error only once.
 func printAttempts(ios *term.IO, d shown) error {
 	if len(d.Attempts) == 0 {
 		return nil
 	}
 	fmt.Fprintln(ios.Stdout)
-	terminal := term.IsTerminal(ios.Stdout)
 	printed := display.Note(d.Experiment)
 	now := time.Now()
 	withoutRepetition := func(sentence string) string {
-		if outcome, found := strings.CutSuffix(sentence, "; "+d.Reason); terminal && found {
+		if outcome, found := strings.CutSuffix(sentence, "; "+d.Reason); found {
 			return outcome
 		}
 		outcome, cause, found := strings.Cut(sentence, ": ")
-		if terminal && found && strings.Contains(printed, cause) {
+		if found && strings.Contains(printed, cause) {
 			return outcome
 		}
 		printed += "\n" + sentence
 		return sentence
 	}
-	t := term.NewTable(ios.Stdout, "ATTEMPT", ios.Text("cli.column_machine"), "GPUS", "STARTED", "DURATION", "RESULT").Optional("STARTED")
+	t := term.NewTable(ios.Stdout, "ATTEMPT", "MACHINE", "GPUS", "STARTED", "DURATION", "RESULT").Optional("STARTED")
 	for _, a := range d.Attempts {
 		from := ""
-		if r := a.Resumed; r != nil && terminal {
-			from = checkpointText(*r, d.Checkpoints, now)
-		} else if r != nil {
-			from = fmt.Sprintf("checkpoint %d of attempt %d", r.Seq, r.Attempt)
+		if a.Resumed != nil {
+			from = checkpointText(*a.Resumed, d.Checkpoints, now)
 		}
 		t.Row(fmt.Sprint(a.Number), cmp.Or(machineCount(a.Parts), a.Node), d.gpus(a.GPUs), clock(a.StartedAt), took(a, now), originText(a, from)+withoutRepetition(a.Sentence)+placementText(a))
 		for _, x := range a.Parts {

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
-	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 )
@@ -16,17 +15,9 @@ import (
 // shownParameters is the number of received values that show prints.
 const shownParameters = 20
 
-// printCommand prints an experiment's command, and what its program received. A pipe gets the
-// command unquoted and with its placeholders, as in earlier releases.
-func printCommand(ios *term.IO, line func(key, value string), d *api.Detail) {
+// printCommand prints an experiment's command, and what its program received.
+func printCommand(line func(key, value string), d *api.Detail) {
 	submitted := cmp.Or(d.Spec.Shell, strings.Join(d.Spec.Command, " "), "cvlab-kit")
-	if !term.IsTerminal(ios.Stdout) {
-		line("command", submitted)
-		for _, m := range d.Mismatches {
-			fmt.Fprintln(ios.Stderr, "warning:", term.Plain(m.Sentence))
-		}
-		return
-	}
 	line("command", cmp.Or(d.CommandLine, submitted))
 	received := display.Params(d.Received[:min(len(d.Received), shownParameters)])
 	if more := len(d.Received) - shownParameters; more > 0 {
@@ -38,9 +29,9 @@ func printCommand(ios *term.IO, line func(key, value string), d *api.Detail) {
 	}
 }
 
-// printOptions prints the options of an experiment. On a terminal, its texts keep their lines.
-func printOptions(ios *term.IO, line func(key, value string), options api.Params) {
-	isText := func(p fsm.Param) bool { return term.IsTerminal(ios.Stdout) && (p.Key == "script" || p.Key == "stdin") }
+// printOptions prints the options of an experiment. Its texts keep their lines.
+func printOptions(line func(key, value string), options api.Params) {
+	isText := func(p fsm.Param) bool { return p.Key == "script" || p.Key == "stdin" }
 	line("options", display.Params(slices.DeleteFunc(slices.Clone(options), isText)))
 	for _, p := range options {
 		var text string

@@ -25,7 +25,7 @@ func stackCommand(env *cli.Env) *cobra.Command {
 		})
 	cmd.Long = `Show the Python stacks of a run's ranks and workers, on all of its machines.
 The run continues. For an attempt that has ended, show the stacks that were
-saved when it stalled. Learn more: cvlab help stalls`
+saved when it stalled. Learn more: cvlab help troubleshooting#stalled-runs`
 	cmd.Flags().IntVar(&attempt, "attempt", 0, "attempt number (default: the running attempt, or else the last one that stalled)")
 	return cmd
 }

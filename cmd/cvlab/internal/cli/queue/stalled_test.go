@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
@@ -29,9 +30,19 @@ func wantPrinted(t *testing.T, print func(*term.IO) error, want ...string) {
 	}
 }
 
+// printing returns a function that prints a page as "cvlab queue" does.
+func printing(page api.Queue) func(*term.IO) error {
+	return listing{page: page, rows: display.Unfold(page.Experiments)}.print
+}
+
+// condition returns a list with one condition.
+func condition(t api.ConditionType, text string) api.Conditions {
+	return api.Conditions{{Type: t, Severity: api.SeverityWarning, Message: text}}
+}
+
 func TestAStalledRunIsPrinted(t *testing.T) {
 	stall := &api.Stall{Sentence: "no progress for 1h20m"}
-	e := api.Experiment{ID: 7, Name: "vit", Status: fsm.Running, Progress: &api.Progress{Stall: stall}}
+	e := api.Experiment{ID: 7, Name: "vit", Status: fsm.Running, Progress: &api.Progress{Stall: stall}, Conditions: api.Conditions{stall.Condition(7)}}
 	wantPrinted(t, func(ios *term.IO) error { return printDetail(ios, 7, shown{Detail: api.Detail{Experiment: e}}) }, "status stalled why no progress for 1h20m")
 
 	x := overview{Running: []api.Experiment{e}}
@@ -40,7 +51,7 @@ func TestAStalledRunIsPrinted(t *testing.T) {
 	x.Sweeps = []api.Sweep{{ID: 7, Name: "vit", Total: 2, Left: new(1.0)}}
 	wantPrinted(t, func(ios *term.IO) error { return printOverview(ios, x, time.Now()) }, "0 of 2 finished, 1 running unknown no progress")
 
-	why := explanation{Explanation: api.Explanation{Status: fsm.Running, Sentence: "running on gpu1", Stall: stall}, Stacks: &api.Stacks{Groups: []api.StackGroup{{
+	why := explanation{Explanation: api.Explanation{Status: fsm.Running, Sentence: "running on gpu1", Conditions: e.Conditions}, Stacks: &api.Stacks{Groups: []api.StackGroup{{
 		Processes: []api.StackProcess{{Node: "gpu1", PID: 9, Worker: new(0), State: api.ProcessSleeping}},
 		Threads:   []api.StackThread{{Frames: []api.StackFrame{{File: "data\x1b[2J.py", Line: 12, Function: "__getitem__"}}}},
 	}}}}

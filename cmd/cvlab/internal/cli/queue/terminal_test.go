@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
@@ -26,7 +27,7 @@ func TestShowOnTerminalAndInPipe(t *testing.T) {
 		{Number: 2, GPUs: []string{"GPU-a", "GPU-b"}, Sentence: "failed on m1: " + cause, Verdict: api.Resumed, Resumed: &api.CheckpointRef{Attempt: 1, Seq: 66, Token: token}},
 	}
 	wantPrinted(t, func(ios *term.IO) error { return printDetail(ios, 7, shown{Detail: d.Detail}) },
-		"GPU-a GPU-b - - resumed from checkpoint 66 of attempt 1; failed on m1: "+cause)
+		"GPU-a GPU-b - - resumed from checkpoints/last.pt of attempt 1")
 	screen := &term.Buffer{Width: 200}
 	if err := printDetail(&term.IO{Stdout: screen}, 7, d); err != nil {
 		t.Fatal(err)
@@ -41,7 +42,8 @@ func TestShowOnTerminalAndInPipe(t *testing.T) {
 func watchResponses(t *testing.T, asJSON bool) (stdout, stderr string) {
 	t.Helper()
 	page := func(status fsm.Status, reason string) listing {
-		return listing{page: api.Queue{Experiments: []api.Experiment{{ID: 7, Name: "vit", Status: status, Reason: reason}}}}
+		list := []api.Experiment{{ID: 7, Name: "vit", Status: status, Reason: reason}}
+		return listing{page: api.Queue{Experiments: list}, rows: display.Unfold(list)}
 	}
 	down := errors.New("connection refused")
 	revoked := &api.Error{Status: http.StatusUnauthorized}
@@ -68,7 +70,7 @@ func watchResponses(t *testing.T, asJSON bool) (stdout, stderr string) {
 
 func TestWatchInPipePrintsChanges(t *testing.T) {
 	out, errs := watchResponses(t, false)
-	if strings.Count(out, "7   vit") != 2 || !strings.Contains(out, "vit   running") || strings.Contains(out, "6s ago") {
+	if strings.Count(out, "7   vit") != 2 || !strings.Contains(out, "  running  ") || strings.Contains(out, "6s ago") {
 		t.Errorf("want the first list and the one change:\n%s", out)
 	}
 	if strings.Count(errs, "connection refused") != 1 {
@@ -85,8 +87,7 @@ func TestWatchInPipePrintsChanges(t *testing.T) {
 }
 
 func TestWhyGroupsIdenticalLines(t *testing.T) {
-	at := time.Now()
-	x := api.Explanation{Outage: &api.Outage{Node: "gpu4", OfflineAt: &at}, Requeued: "Requeued: gpu4 went offline"}
+	x := api.Explanation{Conditions: condition(api.ConditionOutage, "gpu4 went offline")}
 	for _, name := range []string{"gpu1", "gpu2", "gpu3"} {
 		x.Nodes = append(x.Nodes, api.NodeReason{Node: name, Name: name, Sentence: "too small"})
 		for i := range 2 {
@@ -98,8 +99,7 @@ func TestWhyGroupsIdenticalLines(t *testing.T) {
 	if err := printWhy(&term.IO{Stdout: screen, Stderr: screen}, 7, explanation{Explanation: x}); err != nil {
 		t.Fatal(err)
 	}
-	want := "gpu4 went offline at " + api.ClockText(at, time.Now()) +
-		" 2 machines too small (gpu1, gpu3) GPU 0,1 has 24 GiB gpu2 too small GPU 0 has 24 GiB GPU 1 has 12 GiB"
+	want := "gpu4 went offline 2 machines too small (gpu1, gpu3) GPU 0,1 has 24 GiB gpu2 too small GPU 0 has 24 GiB GPU 1 has 12 GiB"
 	if got := strings.Join(strings.Fields(screen.String()), " "); got != want {
 		t.Errorf("got\n%s\nwant %s", screen, want)
 	}
@@ -113,8 +113,8 @@ func TestBriefWhy(t *testing.T) {
 			Status: fsm.Pending, Summary: "all 6 GPUs busy", Sentence: long, Line: 2, Start: "a free GPU", Nodes: make([]api.NodeReason, 6),
 		},
 		"Expected to finish":       {Status: fsm.Running, Sentence: "running", Left: &api.Estimate{At: now.Add(time.Hour)}},
-		"\nno progress":            {Status: fsm.Running, Sentence: long, Stall: &api.Stall{Sentence: "no progress " + long}},
-		"gpu4 went offline":        {Status: fsm.Running, Sentence: "running", Outage: &api.Outage{Node: "gpu4", OfflineAt: &now}},
+		"\nno progress":            {Status: fsm.Running, Sentence: long, Conditions: condition(api.ConditionStalled, "no progress "+long)},
+		"gpu4 went offline":        {Status: fsm.Running, Sentence: "running", Conditions: condition(api.ConditionOutage, "gpu4 went offline")},
 		"lr\nOutput: cvlab logs 7": {Status: fsm.Failed, Sentence: "failed:\nKeyError: lr"},
 		"remedy":                   {Status: fsm.Failed, Sentence: "failed: \x1b[2J" + long + "remedy"},
 		"GPU utilization 9%\nWhere it spends its time: cvlab stack 7": {Status: fsm.Running, Sentence: "running", Activity: "GPU utilization 9%"},

@@ -207,12 +207,12 @@ func (a *waitState) look() error {
 		}
 		ended++
 		if !a.told[id] && !a.ios.JSON {
-			line := fmt.Sprintf("%d %s %s", id, e.Status, display.NameOn(a.ios.Stdout, e))
+			line := fmt.Sprintf("%d %s %s", id, e.Status, display.Label(e))
 			if e.StoppedEarly {
 				line += " (stopped early)"
 			}
-			if e.Warning != "" {
-				fmt.Fprintf(a.ios.Stderr, "Run %d: %s\n", id, term.Plain(e.Warning))
+			if w := e.Conditions.Find(api.ConditionWarning).Message; w != "" {
+				fmt.Fprintf(a.ios.Stderr, "Run %d: %s\n", id, term.Plain(w))
 			}
 			fmt.Fprintln(a.ios.Stdout, term.Plain(line))
 		}

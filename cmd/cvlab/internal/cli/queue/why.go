@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
-	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
@@ -23,11 +22,7 @@ func whyCommand(env *cli.Env) *cobra.Command {
 	var details bool
 	c := cli.ExperimentCommand(env, "why", "Explain why a run is waiting, slow, stalled or failed", askWhy,
 		func(ios *term.IO, id uint64, why explanation) error {
-			if details {
-				return printWhy(ios, id, why)
-			}
-			if !term.IsTerminal(ios.Stdout) {
-				why.Activity = "" // scripts may compare the output to wait for a change
+			if details || !term.IsTerminal(ios.Stdout) {
 				return printWhy(ios, id, why)
 			}
 			lines := briefWhy(why.Explanation, term.Width(ios.Stdout), time.Now())
@@ -79,7 +74,7 @@ func printWhy(ios *term.IO, id uint64, why explanation) error {
 	}
 	say("%s", x.Headline(now))
 	sayEach(x.Subtitle())
-	conditions := x.ListConditions().Without(api.ConditionDiagnosis) // it is among the hints
+	conditions := x.Conditions.Without(api.ConditionDiagnosis) // it is among the hints
 	pace := []api.ConditionType{api.ConditionStalled, api.ConditionSlow, api.ConditionLoaderWait}
 	for _, c := range conditions.Without(pace...) {
 		sayEach(c.Text(now), c.Remedy)
@@ -103,7 +98,7 @@ func printWhy(ios *term.IO, id uint64, why explanation) error {
 		say("%s", text)
 	}
 	if x.StartsBy != nil {
-		say("%s", ios.Text("cli.starts_by", "time", api.DeadlineText(*x.StartsBy, now)))
+		say("Guaranteed to start by %s, unless a higher-priority run arrives or a backfilled run overruns", api.DeadlineText(*x.StartsBy, now))
 	}
 	printStacks(ios, why, now)
 	switch {
@@ -149,10 +144,10 @@ type group struct {
 	gpus     []group
 }
 
-// add appends g to list. If merge is set, it joins an entry that says the same instead.
-func (g group) add(list []group, merge bool) []group {
+// add appends g to list, or joins an entry that says the same.
+func (g group) add(list []group) []group {
 	for i, old := range list {
-		if merge && old.sentence == g.sentence && reflect.DeepEqual(old.gpus, g.gpus) {
+		if old.sentence == g.sentence && reflect.DeepEqual(old.gpus, g.gpus) {
 			list[i].names = append(old.names, g.names...)
 			return list
 		}
@@ -160,11 +155,10 @@ func (g group) add(list []group, merge bool) []group {
 	return append(list, g)
 }
 
-// printPlaces prints whether each machine and each of its GPUs can run the experiment. On a
-// terminal, those with the same answer share a line.
+// printPlaces prints whether each machine and each of its GPUs can run the experiment. Those with
+// the same answer share a line.
 func printPlaces(ios *term.IO, x api.Explanation, now time.Time) {
 	var machines []group
-	merge := term.IsTerminal(ios.Stdout)
 	for _, n := range x.Nodes {
 		m := group{names: []string{n.Name}, sentence: n.Sentence}
 		for _, g := range x.GPUs {
@@ -172,11 +166,11 @@ func printPlaces(ios *term.IO, x api.Explanation, now time.Time) {
 				continue
 			}
 			if g.Kept != nil {
-				g.Sentence = display.Kept(ios, g.Kept, now)
+				g.Sentence = g.Kept.Text(now)
 			}
-			m.gpus = group{names: []string{strconv.Itoa(g.Index)}, sentence: g.Sentence}.add(m.gpus, merge)
+			m.gpus = group{names: []string{strconv.Itoa(g.Index)}, sentence: g.Sentence}.add(m.gpus)
 		}
-		machines = m.add(machines, merge)
+		machines = m.add(machines)
 	}
 	for _, m := range machines {
 		label := m.names[0]

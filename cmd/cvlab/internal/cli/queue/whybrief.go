@@ -15,7 +15,7 @@ import (
 // briefWhy returns the headline, the worst condition or else the outlook, and where to find more.
 // It shortens none of them, because a remedy may end a sentence. A width of 0 means no limit.
 func briefWhy(x api.Explanation, width int, now time.Time) (lines []string) {
-	worst := x.ListConditions().Worst()
+	worst := x.Conditions.Worst()
 	fact := worst.Text(now)
 	if fact == "" {
 		fact = outlook(x, now)
@@ -35,7 +35,7 @@ func nextCommands(x api.Explanation, width int) string {
 	switch {
 	case x.Status == fsm.Failed:
 		commands = append(commands, fmt.Sprintf("Output: cvlab logs %d", x.ID), fmt.Sprintf("After a fix: cvlab rerun %d --current", x.ID))
-	case x.Status == fsm.Running && !x.ListConditions().Has(api.ConditionStalled): // its remedy has the command
+	case x.Status == fsm.Running && !x.Conditions.Has(api.ConditionStalled): // its remedy has the command
 		commands = append(commands, fmt.Sprintf("Where it spends its time: cvlab stack %d", x.ID))
 	}
 	commands = append(commands, fmt.Sprintf("More: cvlab why %d --details", x.ID))

@@ -1,7 +1,6 @@
 package results
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"time"
@@ -13,12 +12,11 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/ui/api"
-	"github.com/deveronica/cvlab/ui/api/client"
 )
 
 // CkptCommand returns "cvlab ckpt" without its subcommand "done", which exists only on Linux.
-func CkptCommand(env *cli.Env) *cobra.Command {
-	c := &cobra.Command{
+func CkptCommand() *cobra.Command {
+	return &cobra.Command{
 		Use:   "ckpt COMMAND",
 		Short: "Mark a checkpoint as complete from within a run",
 		Long: `A restarted run resumes from its latest complete checkpoint, whose path it finds in
@@ -32,66 +30,50 @@ If it cannot be renamed, mark it as complete after writing it:
 		Args: cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				return cli.UnknownCommand(cmd, args[0])
+				return cli.UnknownCommand(cmd, args)
 			}
 			return cli.UsageError(cmd, "Missing subcommand: done PATH. To list checkpoints, use cvlab files ID")
 		},
 	}
-	c.AddCommand(cli.ExperimentCommand(env, "ls", "List a run's checkpoints", findCheckpoints, printCheckpoints))
-	return c
 }
 
-// checkpoints holds an experiment's latest published checkpoints, and the others among the files of
-// its newest attempt. Both are sorted newest first.
-type checkpoints struct {
-	api.CheckpointsAnswer
-	Unpublished []api.Checkpoint `json:"unpublished,omitempty"`
-}
-
-func findCheckpoints(ctx context.Context, c *client.Client, id uint64) (found checkpoints, err error) {
-	if found.CheckpointsAnswer, err = c.Checkpoints(ctx, id); err != nil {
-		return found, err
-	}
-	index := map[string]int{} // in Unpublished, by path
-	for q, more := (client.FilesQuery{ID: id, Limit: 10_000}), true; more; more = q.Cursor != "" {
-		page, err := c.Files(ctx, q)
-		if err != nil && len(found.Checkpoints) == 0 { // published ones are known while the machine is offline
-			return found, err
+// unpublishedSaves groups the checkpoints among files that are not published, newest first.
+func unpublishedSaves(files []api.RunFile, published []api.Checkpoint) []api.Checkpoint {
+	found := []api.Checkpoint{}
+	index := map[string]int{} // in found, by path
+	for _, f := range files {
+		isPublished := slices.ContainsFunc(published, func(k api.Checkpoint) bool { return subpath.Within(f.Path, k.Path) })
+		if f.Kind != "checkpoint" || f.Auxiliary || isPublished {
+			continue
 		}
-		for _, f := range page.Files {
-			published := slices.ContainsFunc(found.Checkpoints, func(k api.Checkpoint) bool { return subpath.Within(f.Path, k.Path) })
-			if f.Kind != "checkpoint" || f.Auxiliary || published {
-				continue
-			}
-			name := saves.WholeSave(f.Path)
-			if _, seen := index[name]; !seen {
-				index[name] = len(found.Unpublished)
-				found.Unpublished = append(found.Unpublished, api.Checkpoint{Attempt: f.Attempt, Node: f.Node, NodeID: f.NodeID, Path: name, At: f.ModifiedAt})
-			}
-			k := &found.Unpublished[index[name]]
-			k.Files++
-			k.Size += uint64(f.Size)
+		name := saves.WholeSave(f.Path)
+		if _, seen := index[name]; !seen {
+			index[name] = len(found)
+			found = append(found, api.Checkpoint{Attempt: f.Attempt, Node: f.Node, NodeID: f.NodeID, Path: name, At: f.ModifiedAt})
 		}
-		q.Cursor = page.Next
+		k := &found[index[name]]
+		k.Files++
+		k.Size += uint64(f.Size)
 	}
-	slices.SortStableFunc(found.Unpublished, func(a, b api.Checkpoint) int { return b.At.Compare(a.At) })
-	return found, nil
+	slices.SortStableFunc(found, func(a, b api.Checkpoint) int { return b.At.Compare(a.At) })
+	return found
 }
 
-func printCheckpoints(ios *term.IO, id uint64, found checkpoints) error {
-	if len(found.Checkpoints)+len(found.Unpublished) == 0 {
-		fmt.Fprintln(ios.Stdout, ios.Text("cli.no_checkpoints", "experiment", id))
-		ios.Hint("Learn how to publish checkpoints: cvlab ckpt --help")
+// printCheckpoints supplements a list of files, which already shows the unpublished checkpoints that
+// are a single file.
+func printCheckpoints(ios *term.IO, id uint64, found contents) error {
+	directories := slices.DeleteFunc(slices.Clone(found.Unpublished), func(k api.Checkpoint) bool { return k.Files == 1 })
+	if len(found.Checkpoints)+len(directories) == 0 {
 		return nil
 	}
-	machine := ios.Text("cli.column_machine")
-	t := term.NewTable(ios.Stdout, "ATTEMPT", "SEQ", machine, "PATH", "FILES", "SIZE", "PUBLISHED", "DIGEST")
-	t.Optional("DIGEST", "FILES", machine)
+	fmt.Fprintln(ios.Stdout, "\nCheckpoints:")
+	t := term.NewTable(ios.Stdout, "ATTEMPT", "SEQ", "MACHINE", "PATH", "FILES", "SIZE", "PUBLISHED", "DIGEST")
+	t.Optional("DIGEST", "FILES", "MACHINE")
 	for _, k := range found.Checkpoints {
 		t.Row(fmt.Sprint(k.Attempt), fmt.Sprint(k.Seq), k.Node, k.Path, fmt.Sprint(k.Files), term.Size(k.Size),
 			k.At.Local().Format(time.DateTime), k.Digest[:min(12, len(k.Digest))])
 	}
-	for _, k := range found.Unpublished {
+	for _, k := range directories {
 		t.Row(fmt.Sprint(k.Attempt), "-", k.Node, k.Path, fmt.Sprint(k.Files), term.Size(k.Size), "-", "-")
 	}
 	if err := t.Flush(); err != nil {

@@ -7,12 +7,18 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 )
 
-// Commands returns the commands that read and organize results.
+// Commands returns the top-level commands that read and organize results.
 func Commands(env *cli.Env) []*cobra.Command {
 	return []*cobra.Command{
-		logsCommand(env), metricsCommand(env), filesCommand(env),
-		getCommand(env), mediaCommand(env), diffCommand(env), sweepCommand(env),
-		tableCommand(env), searchCommand(env), projectsCommand(env), importCommand(env), exportCommand(env), reportCommand(env),
-		savedViewCommand(env),
+		logsCommand(env), metricsCommand(env), filesCommand(env), getCommand(env), diffCommand(env), sweepCommand(env),
+		tableCommand(env), searchCommand(env), reportCommand(env), savedViewCommand(env),
+	}
+}
+
+// ProjectCommands returns subcommands of "cvlab project".
+func ProjectCommands(env *cli.Env) []*cobra.Command {
+	return []*cobra.Command{
+		projectUseCommand(env), projectListCommand(env), projectShowCommand(env), projectSetCommand(env),
+		exportCommand(env), importCommand(env), reindexCommand(env),
 	}
 }

@@ -19,10 +19,9 @@ import (
 func diffCommand(env *cli.Env) *cobra.Command {
 	var patch bool
 	c := &cobra.Command{
-		Use:     "diff A B",
-		Aliases: []string{"compare"},
-		Short:   "Compare the config, code, packages, data and results of two runs",
-		Args:    cli.ExactArgs(2, "run ID\nTo compare the results of more runs: cvlab table 17-20"),
+		Use:   "diff A B",
+		Short: "Compare the config, code, packages, data and results of two runs",
+		Args:  cli.ExactArgs(2, "run ID\nTo compare the results of more runs: cvlab table 17-20"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			a, err := env.ExperimentID(cmd.Context(), args[0])
 			if err != nil {
@@ -46,7 +45,7 @@ func printDiff(ios *term.IO, d api.Diff, patch bool) error {
 	add := func(kind string, list []api.DiffValue) {
 		for _, v := range list {
 			label := kind + " " + v.Key
-			if v.Key == kind && term.IsTerminal(ios.Stdout) {
+			if v.Key == kind {
 				label = kind
 			}
 			t.Row(label, cmp.Or(v.A, "-"), cmp.Or(v.B, "-"))
@@ -66,8 +65,7 @@ func printDiff(ios *term.IO, d api.Diff, patch bool) error {
 	}
 	add("machine", d.Machine)
 	unknown = append(unknown, d.Notes...)
-	results, explanation := resultRows(d, term.IsTerminal(ios.Stdout), rows)
-	add("result", results)
+	add("result", resultRows(d, rows))
 	if rows+len(d.Code.Files) == 0 && len(unknown) > 0 {
 		fmt.Fprintf(ios.Stdout, "No differences between %d and %d in what could be compared\n", d.A, d.B)
 	} else if rows+len(d.Code.Files) == 0 {
@@ -88,9 +86,9 @@ func printDiff(ios *term.IO, d api.Diff, patch bool) error {
 		fmt.Fprintf(ios.Stdout, "and %d more files\n", d.Code.More)
 	}
 	if d.Interrupted != "" {
-		explanation = append(explanation, d.Interrupted)
+		unknown = slices.Insert(unknown, 0, d.Interrupted)
 	}
-	for _, n := range append(explanation, unknown...) {
+	for _, n := range unknown {
 		fmt.Fprintf(ios.Stderr, "cvlab: %s\n", term.Plain(n))
 	}
 	if len(d.Code.Files) > 0 && !patch {
@@ -115,26 +113,18 @@ func partRows(part api.ComparedPart) (rows []api.DiffValue) {
 	return rows
 }
 
-// resultRows returns the results with the best value first, and labels the last values. A pipe
-// keeps its rows, and gets both as notes instead. others is the number of rows of other kinds.
-func resultRows(d api.Diff, terminal bool, others int) (rows []api.DiffValue, notes []string) {
-	rows = slices.Clone(d.Results)
+// resultRows returns the results with the best value first, and labels the last values. others is
+// the number of rows of other kinds.
+func resultRows(d api.Diff, others int) []api.DiffValue {
+	rows := slices.Clone(d.Results)
 	for i, row := range rows {
-		switch _, fixed := row.Codes["key"]; {
-		case fixed: // not a metric
-		case terminal:
+		if _, fixed := row.Codes["key"]; !fixed { // a metric
 			rows[i].Key = "last " + row.Key
-		default:
-			notes = []string{"The metrics in the table are last values."}
 		}
 	}
-	switch empty := others+len(rows) == 0; {
-	case d.Best == nil || (empty && d.Best.A == d.Best.B):
-	case terminal || empty:
-		rows = slices.Insert(rows, 0, *d.Best)
-	default:
-		best := fmt.Sprintf("%s: %s in %d, %s in %d", d.Best.Key, cmp.Or(d.Best.A, "-"), d.A, cmp.Or(d.Best.B, "-"), d.B)
-		notes = slices.Insert(notes, 0, best)
+	empty := others+len(rows) == 0
+	if d.Best == nil || (empty && d.Best.A == d.Best.B) {
+		return rows
 	}
-	return rows, notes
+	return slices.Insert(rows, 0, *d.Best)
 }

@@ -17,7 +17,7 @@ func TestDiffShowsPackagesAndTheBestValue(t *testing.T) {
 		A: 1, B: 2, Best: &api.DiffValue{Key: "best acc", A: "0.92", B: "0.9"}, Results: []api.DiffValue{{Key: "acc", A: "0.893", B: "0.9"}},
 		Parts: []api.ComparedPart{{Kind: api.PartPackages, Keys: []string{"augs"}, Variants: []api.Variant{augs(`"1.0"`), augs(`"2.0"`)}}},
 	}
-	piped := func(d api.Diff, wantOut, wantErr string) {
+	want := func(d api.Diff, wantOut, wantErr string) {
 		t.Helper()
 		var out, notes strings.Builder
 		err := printDiff(&term.IO{Stdout: &out, Stderr: &notes}, d, false)
@@ -25,10 +25,7 @@ func TestDiffShowsPackagesAndTheBestValue(t *testing.T) {
 			t.Errorf("got %q, %q, %v; want %q, %q", got, &notes, err, wantOut, wantErr)
 		}
 	}
-	piped(d, "1 2 packages augs 1.0 2.0 result acc 0.893 0.9", "best acc: 0.92 in 1, 0.9 in 2")
-	piped(api.Diff{A: 1, B: 2, Best: d.Best}, "1 2 result best acc 0.92 0.9", "")
-	piped(api.Diff{A: 1, B: 2, Parts: []api.ComparedPart{{Notes: []string{"no record"}}}}, "No differences between 1 and 2 in what could be compared", "no record")
-	if rows, _ := resultRows(d, true, 1); len(rows) != 2 || rows[0].Key != "best acc" || rows[1].Key != "last acc" {
-		t.Errorf("on a terminal: %+v", rows)
-	}
+	want(d, "1 2 packages augs 1.0 2.0 result best acc 0.92 0.9 result last acc 0.893 0.9", "")
+	want(api.Diff{A: 1, B: 2, Best: d.Best}, "1 2 result best acc 0.92 0.9", "")
+	want(api.Diff{A: 1, B: 2, Parts: []api.ComparedPart{{Notes: []string{"no record"}}}}, "No differences between 1 and 2 in what could be compared", "no record")
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -37,19 +38,10 @@ func filesCommand(env *cli.Env) *cobra.Command {
 			return err
 		}
 		q.ID = id
-		switch {
-		case media.given():
+		if media.given() {
 			return media.show(ctx, env.IO, c, q)
-		case env.JSON || !term.IsTerminal(env.Stdout):
-			return listFiles(ctx, env.IO, c, q, true)
 		}
-		err = listFiles(ctx, env.IO, c, q, all)
-		if errors.Is(err, api.ErrUnreachable) {
-			return err
-		}
-		// Published checkpoints are known even while the files are offline.
-		publishedErr := listCheckpointsAndMedia(ctx, env.IO, c, q)
-		return cmp.Or(err, publishedErr)
+		return listContents(ctx, env.IO, c, q, all)
 	}
 	c.RunE = func(cmd *cobra.Command, args []string) error { return listSelected(cmd.Context(), env, s, args, list) }
 	runFlags(c, &q.Attempt, &q.Rank)
@@ -81,20 +73,46 @@ func listSelected(ctx context.Context, env *cli.Env, s *cli.Selection, args []st
 	})
 }
 
-// listCheckpointsAndMedia supplements a list of files, so it omits what the server cannot report.
-// Unpublished checkpoints are among the files.
-func listCheckpointsAndMedia(ctx context.Context, ios *term.IO, c *client.Client, q client.FilesQuery) error {
-	if published, err := c.Checkpoints(ctx, q.ID); err == nil && len(published.Checkpoints) > 0 {
-		fmt.Fprintln(ios.Stdout, "\nPublished checkpoints:")
-		if err := printCheckpoints(ios, q.ID, checkpoints{CheckpointsAnswer: published}); err != nil {
-			return err
-		}
+// contents is what a run has written.
+type contents struct {
+	api.RunFiles
+	// Checkpoints holds the latest published checkpoints, and Unpublished the others among the files.
+	Checkpoints []api.Checkpoint `json:"checkpoints"`
+	Unpublished []api.Checkpoint `json:"unpublished"`
+	Media       api.Media        `json:"media"`
+}
+
+// listContents prints a run's files, followed by the checkpoints and media that the server can
+// report. Only a terminal gets a shortened list of files.
+func listContents(ctx context.Context, ios *term.IO, c *client.Client, q client.FilesQuery, auxiliary bool) error {
+	limit := filesShown
+	if ios.JSON || !term.IsTerminal(ios.Stdout) {
+		limit = math.MaxInt
+		auxiliary = true
 	}
-	if media, err := allMedia(ctx, c, q); err == nil && len(media.Series) > 0 {
-		fmt.Fprintln(ios.Stdout, "\nMedia:")
-		return listSeries(ios, media)
+	files, skipped, err := fetchFiles(ctx, c, q, limit, auxiliary)
+	if errors.Is(err, api.ErrUnreachable) {
+		return err
 	}
-	return nil
+	// Published checkpoints are known even while the files are offline.
+	published, _ := c.Checkpoints(ctx, q.ID)
+	if err != nil && len(published.Checkpoints) == 0 {
+		return err
+	}
+	found := contents{RunFiles: files, Checkpoints: api.NonNil(published.Checkpoints), Unpublished: unpublishedSaves(files.Files, published.Checkpoints)}
+	found.Media, _ = allMedia(ctx, c, q)
+	if ios.JSON {
+		return errors.Join(err, ios.PrintJSON(found))
+	}
+	if err == nil {
+		err = printFiles(ios, q, files, skipped)
+	}
+	err = errors.Join(err, printCheckpoints(ios, q.ID, found))
+	if len(found.Media.Series) == 0 {
+		return err
+	}
+	fmt.Fprintln(ios.Stdout, "\nMedia:")
+	return errors.Join(err, listSeries(ios, found.Media))
 }
 
 const allFilesUsage = "include writes to environments, __pycache__ and, while the run is active, its shipped code and other inputs"
@@ -115,15 +133,15 @@ func runFlags(c *cobra.Command, attempt, rank *int) {
 // filesShown is how many files a terminal gets; scripts get all.
 const filesShown = 1000
 
-func listFiles(ctx context.Context, ios *term.IO, c *client.Client, q client.FilesQuery, auxiliary bool) error {
-	skipped := 0
-	all := api.RunFiles{Files: []api.RunFile{}}
+// fetchFiles joins pages until it has limit files. It also counts the auxiliary ones that it omits.
+func fetchFiles(ctx context.Context, c *client.Client, q client.FilesQuery, limit int, auxiliary bool) (all api.RunFiles, skipped int, err error) {
+	all = api.RunFiles{Files: []api.RunFile{}}
 	symlinks := map[string]string{}
 	dirLinks := map[string]string{}
 	for {
 		page, err := c.Files(ctx, q)
 		if err != nil {
-			return err
+			return all, skipped, err
 		}
 		if listed := len(page.Files); !auxiliary {
 			page.Files = slices.DeleteFunc(page.Files, isAuxiliary)
@@ -144,17 +162,18 @@ func listFiles(ctx context.Context, ios *term.IO, c *client.Client, q client.Fil
 		all.Symlinks = symlinks
 		all.DirLinks = dirLinks
 		q.Cursor = page.Next
-		if q.Cursor == "" || (!ios.JSON && len(all.Files) >= filesShown) {
-			break
+		if q.Cursor == "" || len(all.Files) >= limit {
+			return all, skipped, nil
 		}
 	}
+}
+
+func printFiles(ios *term.IO, q client.FilesQuery, all api.RunFiles, skipped int) error {
 	defer noteAuxiliary(ios, skipped)
 	defer noteEnvironments(ios, all.Environments)
 	defer noteOutside(ios, all)
 	defer noteRanks(ios, q.Rank, all.Ranks)
 	switch {
-	case ios.JSON:
-		return ios.PrintJSON(all)
 	case len(all.Files) == 0 && len(all.Missing) > 0:
 		return errors.New(describeMissing(all))
 	case len(all.Files) == 0:
@@ -172,8 +191,8 @@ func listFiles(ctx context.Context, ios *term.IO, c *client.Client, q client.Fil
 		}
 		t.Row(f.Path, kind, term.Size(uint64(f.Size)), f.ModifiedAt.Local().Format(time.DateTime))
 	}
-	for _, name := range slices.Sorted(maps.Keys(dirLinks)) {
-		t.Row(name+" -> "+dirLinks[name]+"/", "link", "", "")
+	for _, name := range slices.Sorted(maps.Keys(all.DirLinks)) {
+		t.Row(name+" -> "+all.DirLinks[name]+"/", "link", "", "")
 	}
 	if err := t.Flush(); err != nil {
 		return err

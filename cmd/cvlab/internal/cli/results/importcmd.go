@@ -57,7 +57,7 @@ func importRuns(ios *term.IO, cmd *cobra.Command, client *client.Client, q api.I
 		lines = append(lines, line)
 		count[line.State]++
 		if !ios.JSON {
-			fmt.Fprintln(ios.Stdout, term.Plain(importWords(ios, line)))
+			fmt.Fprintln(ios.Stdout, term.Plain(importWords(line)))
 		}
 	})
 	if ios.JSON {
@@ -87,13 +87,13 @@ func importRuns(ios *term.IO, cmd *cobra.Command, client *client.Client, q api.I
 	return nil
 }
 
-func importWords(ios *term.IO, x api.Imported) string {
+func importWords(x api.Imported) string {
 	what := fmt.Sprintf("%s (project %s, %s, %d files, %s)", x.Run, x.Project, x.Outcome, x.Files, term.Size(x.Bytes))
 	switch x.State {
 	case api.ImportNew:
-		return strings.TrimSuffix(ios.Text("cli.imported", "source", what, "experiment", x.Experiment)+"; "+x.Warning, "; ")
+		return strings.TrimSuffix(fmt.Sprintf("%s imported as run %d; %s", what, x.Experiment, x.Warning), "; ")
 	case api.ImportKnown:
-		return ios.Text("cli.imported_before", "source", x.Run, "experiment", x.Experiment)
+		return fmt.Sprintf("%s already imported as run %d", x.Run, x.Experiment)
 	case api.ImportLeftOut:
 		if x.Run != "" {
 			return fmt.Sprintf("skipped: %s: %s", x.Run, x.Message)

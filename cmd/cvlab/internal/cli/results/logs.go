@@ -128,7 +128,7 @@ func followLogs(ctx context.Context, ios *term.IO, c *client.Client, id uint64, 
 	if err := group.Wait(); err != nil {
 		return err
 	}
-	if w := final.Experiment.Warning; w != "" {
+	if w := final.Experiment.Conditions.Find(api.ConditionWarning).Message; w != "" {
 		fmt.Fprintf(ios.Stderr, "cvlab: %s\n", term.Plain(w))
 	}
 	if final.Status == fsm.Failed {

@@ -12,7 +12,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
@@ -38,7 +37,7 @@ func (f *mediaFlags) given() bool {
 	return slices.ContainsFunc([]string{"dir", "step", "sample", "table"}, f.cmd.Flags().Changed)
 }
 
-// show prints the selected media, or else all series.
+// show prints the selected media.
 func (f *mediaFlags) show(ctx context.Context, ios *term.IO, c *client.Client, q client.FilesQuery) error {
 	if f.table != "" {
 		return showTable(ctx, ios, c, q, f.table)
@@ -54,9 +53,6 @@ func (f *mediaFlags) show(ctx context.Context, ios *term.IO, c *client.Client, q
 	if f.cmd.Flags().Changed("sample") {
 		only.Set("sample", f.sample)
 	}
-	if f.dir == "" && len(only) == 0 {
-		return listSeries(ios, all)
-	}
 	return listMediaFiles(ctx, ios, c, q, all, f.dir, only)
 }
 
@@ -69,29 +65,9 @@ func allMedia(ctx context.Context, c *client.Client, q client.FilesQuery) (api.M
 	}
 }
 
-func mediaCommand(env *cli.Env) *cobra.Command {
-	var q client.FilesQuery
-	c := &cobra.Command{Use: "media ID", Short: "List a run's images, videos and tables", Args: cli.ExactArgs(1, "run ID")}
-	media := addMediaFlags(c)
-	runFlags(c, &q.Attempt, &q.Rank)
-	c.Flags().Lookup("attempt").Usage = "attempt number (default: all attempts)"
-	c.RunE = env.ConnectedWithID(func(ctx context.Context, c *client.Client, id uint64) error {
-		q.ID = id
-		return media.show(ctx, env.IO, c, q)
-	})
-	return c
-}
-
 func decimal(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
 
 func listSeries(ios *term.IO, all api.Media) error {
-	switch {
-	case ios.JSON:
-		return ios.PrintJSON(all)
-	case len(all.Series) == 0:
-		_, err := fmt.Fprintln(ios.Stdout, term.Plain(cmp.Or(all.Note, "No images, videos, audio, HTML or tables yet")))
-		return err
-	}
 	t := term.NewTable(ios.Stdout, "DIR", "KIND", "STEPS", "SAMPLES", "FILES", "LATEST")
 	t.Optional("LATEST")
 	for _, s := range all.Series {
@@ -146,7 +122,7 @@ func listMediaFiles(ctx context.Context, ios *term.IO, c *client.Client, q clien
 	case ios.JSON:
 		return ios.PrintJSON(found)
 	case found.Total == 0:
-		_, err := fmt.Fprintln(ios.Stdout, ios.Text("cli.no_media", "experiment", q.ID))
+		_, err := fmt.Fprintf(ios.Stdout, "No matching files. List the series with: cvlab files %d\n", q.ID)
 		return err
 	}
 	if err := t.Flush(); err != nil {

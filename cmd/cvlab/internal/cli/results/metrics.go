@@ -44,12 +44,9 @@ from the epoch lines in its output. A run that was interrupted and resumed has o
 			if err != nil {
 				return err
 			}
-			points := 0
-			switch {
-			case asCSV || env.JSON:
+			points := sparkPoints
+			if asCSV || env.JSON {
 				points = csvPoints
-			case term.IsTerminal(env.Stdout):
-				points = sparkPoints
 			}
 			m, err := c.TrainingMetrics(cmd.Context(), id, attempt, points, args[1:]...)
 			if err != nil {
@@ -66,7 +63,7 @@ from the epoch lines in its output. A run that was interrupted and resumed has o
 				if err != nil {
 					return err
 				}
-				if err := display.PrintTrainings(display.Aside(env.IO), d.Trainings); err != nil {
+				if err := display.PrintTrainings(env.Stdout, d.Trainings); err != nil {
 					return err
 				}
 				printResult(env.IO, d.Experiment, m)
@@ -88,20 +85,18 @@ func printResult(ios *term.IO, e api.Experiment, m api.Metrics) {
 	if e.Result == nil {
 		return
 	}
-	w := display.Aside(ios)
-	searchLine(&term.IO{Stdout: w}, "result", display.Result(e.Result))
+	searchLine(ios, "result", display.Result(e.Result))
 	display.PrintSource(ios, e)
-	if r := e.Result; showsEpochs(ios, m) && r.Step == r.Epoch+1 {
-		term.PrintText(w, "", fmt.Sprintf("The table counts completed epochs: the program's epoch %s ends at %s.",
+	if r := e.Result; showsEpochs(m) && r.Step == r.Epoch+1 {
+		term.PrintText(ios.Stdout, "", fmt.Sprintf("The table counts completed epochs: the program's epoch %s ends at %s.",
 			display.Step(r.Epoch), display.Step(r.Step)))
 	}
-	fmt.Fprintln(w)
+	fmt.Fprintln(ios.Stdout)
 }
 
-// showsEpochs reports whether the table labels its steps as epochs. A pipe keeps its headings.
-func showsEpochs(ios *term.IO, m api.Metrics) bool {
-	stepped := slices.ContainsFunc(m.Series, func(s api.MetricSeries) bool { return !s.InEpochs })
-	return term.IsTerminal(ios.Stdout) && !stepped
+// showsEpochs reports whether the table labels its steps as epochs.
+func showsEpochs(m api.Metrics) bool {
+	return !slices.ContainsFunc(m.Series, func(s api.MetricSeries) bool { return !s.InEpochs })
 }
 
 func showMetrics(ios *term.IO, id uint64, m api.Metrics, keys []string, asCSV bool) error {
@@ -133,7 +128,7 @@ func showMetrics(ios *term.IO, id uint64, m api.Metrics, keys []string, asCSV bo
 		return metricsCSV(ios, m)
 	}
 	at := "AT STEP"
-	if showsEpochs(ios, m) {
+	if showsEpochs(m) {
 		at = "AT EPOCH"
 	}
 	t := term.NewTable(ios.Stdout, "METRIC", "LAST", at, "MIN", "MAX", "VALUES", "BEST", at, "SPLIT", "")

@@ -22,20 +22,48 @@ import (
 	"github.com/deveronica/cvlab/ui/api/client"
 )
 
-func projectsCommand(env *cli.Env) *cobra.Command {
+func projectListCommand(env *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use: "list", Aliases: []string{"ls"}, Short: "List projects", Args: cli.NoArgs,
+		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.ProjectsAnswer, error) {
+			return c.Projects(ctx)
+		}, printProjects),
+	}
+}
+
+func projectShowCommand(env *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use: "show [NAME]", Short: "Show a project, best runs first", Args: cli.MaxArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			args, err := withDirectoryProject(env.IO, args)
+			if err != nil {
+				return err
+			}
+			if err := cli.ExactArgs(1, "project name\nList projects with: cvlab project list")(cmd, args); err != nil {
+				return err
+			}
+			return showProject(env, cmd, args[0], api.ProjectPatch{}, nil)
+		},
+	}
+}
+
+func projectSetCommand(env *cli.Env) *cobra.Command {
 	var metric, goal, keep, onResume, environment string
 	var read, unread []string
 	var dryRun bool
 	c := &cobra.Command{
-		Use:   "projects [NAME]",
-		Short: "List projects, or show or configure one",
+		Use:   "set [NAME] [flags]",
+		Short: "Set a project's ranking metric, reading rules, file retention or your defaults",
 		Example: `  cvlab project set digits --metric val_loss   # set its ranking metric for all users
   cvlab project set digits --read 'mAP@all = {val/mAP}'   # read a metric from printed lines
   cvlab project set digits --keep 90d          # delete files 90 days after a run, except the best run's
   cvlab project set --keep 1y                  # default for projects without their own retention period`,
 		Args: cli.MaxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			args, err := withDirectoryProject(env.IO, cmd, args)
+			if !slices.ContainsFunc([]string{"metric", "goal", "read", "unread", "keep", "python", "on-resume"}, cmd.Flags().Changed) {
+				return cli.UsageError(cmd, "Missing --metric, --read, --unread or --keep, or a default: --python or --on-resume")
+			}
+			args, err := withDirectoryProject(env.IO, args)
 			if err != nil {
 				return err
 			}
@@ -71,18 +99,15 @@ func projectsCommand(env *cli.Env) *cobra.Command {
 				return cli.UsageError(cmd, "Missing project name for --metric")
 			case goal != "":
 				return cli.UsageError(cmd, "Missing project name for --goal")
+			case keep == "":
+				return exitcode.Usagef("Invalid --keep: expected a time such as 90d, forever or default")
 			}
-			if keep != "" {
-				return cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.KeepAnswer, error) {
-					return c.PatchKeep(ctx, api.KeepPatch{Keep: keep})
-				}, func(ios *term.IO, now api.KeepAnswer) error {
-					_, err := fmt.Fprintf(ios.Stdout, "Default file retention after a run finishes: %s\n", term.Plain(now.Keep))
-					return err
-				})(cmd, args)
-			}
-			return cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.ProjectsAnswer, error) {
-				return c.Projects(ctx)
-			}, printProjects)(cmd, args)
+			return cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.KeepAnswer, error) {
+				return c.PatchKeep(ctx, api.KeepPatch{Keep: keep})
+			}, func(ios *term.IO, now api.KeepAnswer) error {
+				_, err := fmt.Fprintf(ios.Stdout, "Default file retention after a run finishes: %s\n", term.Plain(now.Keep))
+				return err
+			})(cmd, args)
 		},
 	}
 	c.Flags().StringVar(&metric, "metric", "", "rank the project's runs by this metric")
@@ -93,20 +118,23 @@ func projectsCommand(env *cli.Env) *cobra.Command {
 	c.Flags().StringVar(&onResume, "on-resume", "", "your own default of cvlab run --on-resume in this project; auto removes it")
 	c.Flags().StringVar(&environment, "python", "", "your own default of cvlab run --python in this project, such as gpu1:~/envs/vision; auto removes it")
 	c.Flags().StringVar(&keep, "keep", "", "how long to retain files after a run finishes: 90d, forever or default")
-	c.AddCommand(&cobra.Command{
+	return c
+}
+
+func reindexCommand(env *cli.Env) *cobra.Command {
+	return &cobra.Command{
 		Use:   "reindex",
 		Short: "Rescan the files of all runs on all machines",
 		Args:  cli.NoArgs,
 		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.ReindexAnswer, error) {
 			return c.Reindex(ctx)
 		}, printReindexed),
-	}, projectUseCommand(env))
-	return c
+	}
 }
 
 func printProjects(ios *term.IO, found api.ProjectsAnswer) error {
 	list := found.Projects
-	t := term.NewTable(ios.Stdout, "PROJECT", ios.Text("cli.column_runs"), "RUNNING", "PENDING", "COMPLETED", "FAILED", "BEST", "DISK", "USERS", "LATEST")
+	t := term.NewTable(ios.Stdout, "PROJECT", "RUNS", "RUNNING", "PENDING", "COMPLETED", "FAILED", "BEST", "DISK", "USERS", "LATEST")
 	t.Optional("USERS", "COMPLETED", "DISK", "LATEST", "FAILED", "PENDING").Truncated("USERS")
 	for _, x := range list {
 		t.Row(x.Name, fmt.Sprint(x.Experiments), fmt.Sprint(x.Counts[fsm.Running]), fmt.Sprint(x.Counts[fsm.Pending]),
@@ -131,10 +159,9 @@ func bestText(x api.Project) string {
 	return fmt.Sprintf("%s %s (%s)", rankingOf(x).Metric, display.Number(api.Number(top.Value)), display.BestRun(top.Experiment, top.Failed))
 }
 
-// rankingOf returns a project's ranking, which may be empty. An older node sends only one that a
-// user has chosen.
+// rankingOf returns a project's ranking, which may be empty.
 func rankingOf(x api.Project) api.Ranking {
-	return *cmp.Or(x.Ranking, &api.Ranking{Metric: x.Metric, Goal: x.Goal})
+	return *cmp.Or(x.Ranking, &api.Ranking{})
 }
 
 // showProject applies a patch, if there is one, and prints the project. If it has a ranking, its
@@ -177,13 +204,13 @@ func showProject(env *cli.Env, cmd *cobra.Command, name string, patch api.Projec
 	}
 	display.PrintWarnings(env.IO, x.Warnings)
 	if x.Experiments == 0 {
-		fmt.Fprintln(env.Stdout, env.Text("cli.project_empty", "project", term.Plain(x.Name)))
+		fmt.Fprintf(env.Stdout, "%s: no runs yet\n", term.Plain(x.Name))
 		display.PrintField(env.IO, "environment", cmp.Or(x.Environment, "auto"))
 		display.PrintField(env.IO, "on-resume", cmp.Or(x.OnResume, "auto"))
 		printRules(env.IO, x)
 		return nil
 	}
-	fmt.Fprintln(env.Stdout, env.Text("cli.project_summary", "project", term.Plain(x.Name), "count", x.Experiments, "users", term.Plain(strings.Join(x.Users, ", "))))
+	fmt.Fprintf(env.Stdout, "%s: %s by %s\n", term.Plain(x.Name), term.Count(x.Experiments, "run"), term.Plain(strings.Join(x.Users, ", ")))
 	display.PrintCounts(env.IO, x.Counts, 0)
 	for _, line := range []struct{ name, text string }{
 		{"best", bestText(x)}, {"metrics", strings.Join(x.Metrics, ", ")}, {"tags", strings.Join(x.Tags, ", ")}, {"notes", x.Notes},
@@ -220,7 +247,7 @@ func showProject(env *cli.Env, cmd *cobra.Command, name string, patch api.Projec
 		if e.Result != nil && e.Result.Diverged {
 			value = "diverged"
 		}
-		t.Row(fmt.Sprint(e.ID), display.Shown(env.Stdout, e.Label, e.Name), string(e.Status), value, display.Params(e.Params))
+		t.Row(fmt.Sprint(e.ID), cmp.Or(e.Label, e.Name), string(e.Status), value, display.Params(e.Params))
 	}
 	if err := t.Flush(); err != nil {
 		return err
@@ -269,7 +296,7 @@ func filesOfProject(x api.Project) string {
 }
 
 func printReindexed(ios *term.IO, found api.ReindexAnswer) error {
-	t := term.NewTable(ios.Stdout, ios.Text("cli.column_machine"), "RUNS", "SERIES", "CHANGED", "MISSING FILES", "UNKNOWN RUNS", "ERROR")
+	t := term.NewTable(ios.Stdout, "MACHINE", "RUNS", "SERIES", "CHANGED", "MISSING FILES", "UNKNOWN RUNS", "ERROR")
 	for _, n := range found.Nodes {
 		if n.Away {
 			n.Error = cmp.Or(n.Error, "offline; its runs were read from copies")
@@ -289,7 +316,7 @@ func addDifferingParams(ctx context.Context, c *client.Client, runs []api.Experi
 	for _, e := range runs {
 		query.Add("id", fmt.Sprint(e.ID))
 	}
-	table, _ := client.Get[api.ResultTable](ctx, c, "/api/results", query) // older servers lack the route
+	table, _ := client.Get[api.ResultTable](ctx, c, "/api/results", query) // the list is useful without them
 	for _, row := range table.Runs {
 		i := slices.IndexFunc(runs, func(e api.Experiment) bool { return e.ID == row.ID })
 		for _, p := range row.Settings {

@@ -95,20 +95,14 @@ func directoryProject(ios *term.IO) (string, error) {
 	return project, err
 }
 
-// withDirectoryProject completes the arguments of "project show" and "project set". The older
-// "projects" lists all projects without a name.
-func withDirectoryProject(ios *term.IO, cmd *cobra.Command, args []string) ([]string, error) {
-	if len(args) > 0 || (cmd.Name() != "show" && cmd.Name() != "set") {
+// withDirectoryProject returns args, or else the project of the current directory if it has one.
+func withDirectoryProject(ios *term.IO, args []string) ([]string, error) {
+	if len(args) > 0 {
 		return args, nil
 	}
 	project, err := directoryProject(ios)
-	switch {
-	case err != nil:
+	if err != nil || project == "" {
 		return nil, err
-	case project != "":
-		return []string{project}, nil
-	case cmd.Name() == "show":
-		return nil, cli.ExactArgs(1, "project name\nList projects with: cvlab project list")(cmd, nil)
 	}
-	return nil, nil
+	return []string{project}, nil
 }

@@ -51,9 +51,9 @@ func searchCommand(env *cli.Env) *cobra.Command {
 
 func printExtended(ios *term.IO, a api.Added) error {
 	display.PrintWarnings(ios, a.Warnings)
-	added := ios.Text("cli.run", "experiment", a.Experiments[0].ID)
+	added := fmt.Sprintf("run %d", a.Experiments[0].ID)
 	if n := len(a.Experiments); n > 1 {
-		added = ios.Text("cli.run_range", "first", a.Experiments[0].ID, "last", a.Experiments[n-1].ID)
+		added = fmt.Sprintf("runs %d-%d", a.Experiments[0].ID, a.Experiments[n-1].ID)
 	}
 	fmt.Fprintf(ios.Stdout, "%s added to search %d\n", added, *a.Sweep)
 	ios.Hint("Wait for all its trials: cvlab wait --sweep %d", *a.Sweep)
@@ -63,7 +63,7 @@ func printExtended(ios *term.IO, a api.Added) error {
 func printSearch(ios *term.IO, id uint64, answer api.SearchAnswer) error {
 	s := answer.Search
 	if s == nil {
-		return fmt.Errorf("%s\n%s", message.New("search.no_search", "experiment", id).In(message.English), message.New("search.hint_no_search"))
+		return fmt.Errorf("%s\n%s", message.New("search.no_search", "experiment", id).String(), message.New("search.hint_no_search"))
 	}
 	var counts []string
 	for _, status := range fsm.Statuses() {
@@ -85,7 +85,7 @@ func printSearch(ios *term.IO, id uint64, answer api.SearchAnswer) error {
 		if b.Failed {
 			mark = " (failed)"
 		}
-		searchLine(ios, "best", fmt.Sprintf("%s%s with %s %.4g: %s", ios.Text("cli.run", "experiment", b.ID), mark, s.Metric, float64(b.Value), display.Params(b.Params)))
+		searchLine(ios, "best", fmt.Sprintf("run %d%s with %s %.4g: %s", b.ID, mark, s.Metric, float64(b.Value), display.Params(b.Params)))
 	}
 	if s.Warning != "" {
 		fmt.Fprintf(ios.Stderr, "warning: %s\n", term.Plain(s.Warning))

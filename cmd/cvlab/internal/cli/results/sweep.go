@@ -78,7 +78,7 @@ func printSweeps(ios *term.IO, found api.SweepsAnswer) error {
 	t.Optional("SUBMITTED", "PROJECT", "RUNNING", "FAILED", "USER", "REMAINING").Truncated("NAME", "PROJECT")
 	for _, s := range found.Sweeps {
 		ended := s.Counts[fsm.Completed] + s.Counts[fsm.Failed] + s.Counts[fsm.Cancelled]
-		t.Row(term.ID(s.ID), display.Shown(ios.Stdout, s.Label, s.Name), s.Project, s.User, fmt.Sprintf("%d/%d", ended, s.Total), fmt.Sprint(s.Counts[fsm.Running]), fmt.Sprint(s.Counts[fsm.Failed]),
+		t.Row(term.ID(s.ID), cmp.Or(s.Label, s.Name), s.Project, s.User, fmt.Sprintf("%d/%d", ended, s.Total), fmt.Sprint(s.Counts[fsm.Running]), fmt.Sprint(s.Counts[fsm.Failed]),
 			bestOfSweep(s), leftOfSweep(s), term.Ago(s.CreatedAt, time.Now()))
 	}
 	if err := t.Flush(); err != nil {
@@ -94,7 +94,7 @@ func printSweeps(ios *term.IO, found api.SweepsAnswer) error {
 // noteFallback says below a table that one of its rows is ranked by a training metric.
 func noteFallback(ios *term.IO, row string, r *api.Ranking) {
 	if mark := display.Fallback(r); mark != "" {
-		term.PrintText(display.Aside(ios), "", "The goal of "+row+" is "+r.Metric+mark+".")
+		term.PrintText(ios.Stdout, "", "The goal of "+row+" is "+r.Metric+mark+".")
 	}
 }
 
@@ -117,10 +117,10 @@ func fourDigits(v float64) string { return strconv.FormatFloat(v, 'g', 4, 64) }
 func printSweep(ios *term.IO, r sweepReport) error {
 	s := r.Sweep
 	a := r.Analysis
-	term.PrintText(ios.Stdout, "", fmt.Sprintf("Sweep %d, %s: %s by %s in %s", s.ID, display.Shown(ios.Stdout, s.Label, s.Name), ios.Text("cli.run_count", "count", s.Total), s.User, s.Project))
+	term.PrintText(ios.Stdout, "", fmt.Sprintf("Sweep %d, %s: %s by %s in %s", s.ID, cmp.Or(s.Label, s.Name), term.Count(s.Total, "run"), s.User, s.Project))
 	display.PrintCounts(ios, s.Counts, s.Paused)
 	printFailure(ios, s)
-	if s.Counts[fsm.Failed] > 0 && term.IsTerminal(ios.Stdout) {
+	if s.Counts[fsm.Failed] > 0 {
 		display.PrintField(ios, "retry", fmt.Sprintf("cvlab retry --sweep %d; add --current after a fix", s.ID))
 	}
 	switch {
@@ -141,7 +141,7 @@ func printSweep(ios *term.IO, r sweepReport) error {
 	display.PrintField(ios, "goal", goal)
 	display.PrintCaveats(ios, s.Ranking)
 	if s.Search && s.Ranking.Fallback {
-		term.PrintText(display.Aside(ios), "", fmt.Sprintf("No trial is stopped for being behind on it. Details: cvlab search %d", s.ID))
+		term.PrintText(ios.Stdout, "", fmt.Sprintf("No trial is stopped for being behind on it. Details: cvlab search %d", s.ID))
 	}
 	display.PrintField(ios, "best", bestOfSweep(s))
 	if len(r.Best) > 0 {
@@ -165,15 +165,11 @@ func printSweep(ios *term.IO, r sweepReport) error {
 	return nil
 }
 
-// printFailure shows the error that a sweep's experiments share. In a pipe it goes to standard
-// error, so that standard output keeps its format.
+// printFailure shows the error that a sweep's experiments share.
 func printFailure(ios *term.IO, s api.Sweep) {
 	f := s.Failure
 	if f == nil {
 		return
-	}
-	if !term.IsTerminal(ios.Stdout) {
-		ios = &term.IO{Stdout: ios.Stderr}
 	}
 	display.PrintField(ios, "error", f.Error)
 	display.PrintField(ios, "", fmt.Sprintf("in %s on %s. See the output: cvlab logs %d", term.Count(f.Count, "run"), strings.Join(f.Nodes, ", "), f.Experiment))
@@ -217,17 +213,13 @@ func printGroups(ios *term.IO, a *api.Analysis) error {
 		title = "MEAN OVER " + strings.ToUpper(strings.Join(a.Seeds, ", "))
 	}
 	fmt.Fprintln(ios.Stdout)
-	best := "BEST"
-	if term.IsTerminal(ios.Stdout) {
-		best = "BEST RUN" // an ID, which could be mistaken for a value
-	}
-	t := term.NewTable(ios.Stdout, term.Plain(title), "N", "DIVERGED", best, "SETTINGS")
+	t := term.NewTable(ios.Stdout, term.Plain(title), "N", "DIVERGED", "BEST RUN", "SETTINGS")
 	for _, g := range a.Groups[:min(len(a.Groups), shownOfSweep)] {
 		count := fmt.Sprint(g.Outcomes.Completed)
 		if len(g.Mixed) > 0 {
 			count += " (different " + strings.Join(g.Mixed, ", ") + ")"
 		}
-		count += interruptedMark(ios.Stdout, g.Interrupted)
+		count += interruptedMark(g.Interrupted)
 		t.Row(spreadText(g.Spread), count, fmt.Sprint(g.Outcomes.Diverged), term.ID(g.Best), display.Params(g.Settings))
 	}
 	if err := t.Flush(); err != nil {
@@ -300,6 +292,6 @@ func printNextSweep(ios *term.IO, next *api.NextSweep, open int) {
 		command = append(command, "--set", set)
 	}
 	fmt.Fprintln(ios.Stdout)
-	term.PrintText(ios.Stdout, "next: ", fmt.Sprintf("%s (%s)", text, ios.Text("cli.run_count", "count", next.Count)))
+	term.PrintText(ios.Stdout, "next: ", fmt.Sprintf("%s (%s)", text, term.Count(next.Count, "run")))
 	fmt.Fprintf(ios.Stdout, "  %s\n", term.Plain(term.ShellLine(command)))
 }

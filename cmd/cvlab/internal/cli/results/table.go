@@ -12,7 +12,6 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
@@ -34,8 +33,7 @@ func tableCommand(env *cli.Env) *cobra.Command {
 combination of the other settings. By default, values are taken at the step where each
 run's goal is best, and only completed runs are averaged.
 
-One number selects a sweep. Several numbers or a range select those runs. --search is another name
-for --text.`,
+One number selects a sweep. Several numbers or a range select those runs.`,
 		Example: `  cvlab table paper                                # a project
   cvlab table 12 --by method --metric test_acc     # a sweep
   cvlab table paper 'lr<0.01' --at last
@@ -92,10 +90,6 @@ for --text.`,
 	f.StringVar(&q.Format, "format", "", "text, markdown, csv or latex (default: text, or according to the extension of --output)")
 	f.StringVar(&q.Language, "language", "", "language of the caption and notes: en or ko (default en)")
 	f.StringVarP(&output, "output", "o", "", "write to this file")
-	f.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
-		synonyms := map[string]string{"metrics": "metric", "columns": "metric", "group": "by", "group-by": "by", "precision": "digits", "search": "text"}
-		return pflag.NormalizedName(cmp.Or(synonyms[name], name))
-	})
 	return c
 }
 
@@ -175,7 +169,7 @@ func printTable(w io.Writer, t api.MeanTable, l message.Language) error {
 	marked := false
 	out.Keys = max(len(t.By), 1)
 	for _, row := range t.Rows {
-		cells := append(slices.Clone(row.Labels), row.Codes.In(l, "count", row.Count)+interruptedMark(w, row.Interrupted))
+		cells := append(slices.Clone(row.Labels), row.Codes.In(l, "count", row.Count)+interruptedMark(row.Interrupted))
 		for _, cell := range row.Cells {
 			if cell.Best {
 				cell.Text += " *"
@@ -200,10 +194,9 @@ func printTable(w io.Writer, t api.MeanTable, l message.Language) error {
 	return nil
 }
 
-// interruptedMark follows the count of a group of runs. A pipe keeps its format, and gets only the
-// note that names those runs.
-func interruptedMark(w io.Writer, ids []uint64) string {
-	if len(ids) == 0 || !term.IsTerminal(w) {
+// interruptedMark follows the count of a group of runs.
+func interruptedMark(ids []uint64) string {
+	if len(ids) == 0 {
 		return ""
 	}
 	return fmt.Sprintf(" (%d interrupted)", len(ids))

@@ -92,7 +92,7 @@ func forward(ctx context.Context, env *cli.Env, id uint64, ports []forwarded) er
 			if err := awaitPort(ctx, env.IO, c, id, f.there); err != nil {
 				return err
 			}
-			fmt.Fprintln(env.Stdout, env.Text("cli.forwarding", "address", listeners[i].Addr().String(), "port", f.there, "experiment", id))
+			fmt.Fprintf(env.Stdout, "Forwarding http://%s to port %d of run %d\n", listeners[i].Addr().String(), f.there, id)
 			return takeConnections(ctx, listeners[i], func(conn net.Conn) { lead(ctx, env.IO, c, id, f.there, conn) })
 		})
 	}

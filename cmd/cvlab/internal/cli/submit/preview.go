@@ -53,7 +53,7 @@ func (p *report) printPreview(made api.Preview) error {
 	if made.Count > 1 {
 		each = "each "
 	}
-	fmt.Fprintf(ios.Stdout, "Would add %s to project %s, %son %s\n", ios.Text("cli.run_count", "count", made.Count), term.Plain(made.Project), each, term.Plain(display.Device(made.Spec.Device)))
+	fmt.Fprintf(ios.Stdout, "Would add %s to project %s, %son %s\n", term.Count(made.Count, "run"), term.Plain(made.Project), each, term.Plain(display.Device(made.Spec.Device)))
 	if m := made.Mistake; m != nil && made.Fits != nil && m.Message == made.Fits.Waiting {
 		fmt.Fprintln(ios.Stdout, "But", term.Plain(m.String()))
 	} else if made.Fits != nil {
@@ -103,7 +103,7 @@ func printFilled(ios *term.IO, filled, supplied []string) {
 func printFirst(ios *term.IO, e api.PreviewItem, count int) {
 	of := ""
 	if count > 1 {
-		of = " " + ios.Text("cli.preview_of_first")
+		of = " of the first run"
 	}
 	if len(e.Command) > 0 {
 		fmt.Fprintf(ios.Stdout, "\ncommand%s: %s\n", of, term.Plain(strings.Join(e.Command, " ")))

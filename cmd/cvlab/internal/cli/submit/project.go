@@ -38,9 +38,9 @@ func configNamesProject(r api.AddRequest) bool {
 	return keys.Project != nil
 }
 
-// inProject returns the end of the line that announces a new run. Piped output has none.
+// inProject returns the end of the line that announces a new run.
 func (p *report) inProject(e api.Experiment) string {
-	if e.Project == config.DefaultProject || !term.IsTerminal(p.ios.Stdout) {
+	if e.Project == config.DefaultProject {
 		return ""
 	}
 	return ", in project " + term.Plain(e.Project)

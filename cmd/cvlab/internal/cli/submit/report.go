@@ -1,6 +1,7 @@
 package submit
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -91,7 +92,7 @@ func (p *report) notes(notes []string) {
 // warn prints the warnings that are new.
 func (p *report) warn(warnings []api.Problem) {
 	for _, w := range warnings {
-		if w.Codes.Cause("message") != api.CauseSettingsFilled && !slices.Contains(p.warned, w.String()) {
+		if !slices.Contains(p.warned, w.String()) {
 			p.warned = append(p.warned, w.String())
 			display.PrintWarnings(p.ios, []api.Problem{w})
 		}
@@ -142,11 +143,11 @@ func (p *report) printAdded(a api.Added, key string) error {
 	switch n := len(a.Experiments); {
 	case n == 1:
 		e := a.Experiments[0]
-		name := term.Plain(display.Shown(p.ios.Stdout, e.Label, e.Name))
-		fmt.Fprintln(p.ios.Stdout, p.ios.Text("cli.added", "experiment", e.ID, "name", name)+p.inProject(e))
+		name := term.Plain(cmp.Or(e.Label, e.Name))
+		fmt.Fprintf(p.ios.Stdout, "run %d added to the queue: %s%s\n", e.ID, name, p.inProject(e))
 		hint = fmt.Sprintf("Follow its output: cvlab logs -f %d", a.Experiments[0].ID)
 	case n > 1:
-		added := p.ios.Text("cli.added_several", "first", a.Experiments[0].ID, "last", a.Experiments[n-1].ID, "count", n)
+		added := fmt.Sprintf("runs %d-%d added to the queue (%d total)", a.Experiments[0].ID, a.Experiments[n-1].ID, n)
 		fmt.Fprintln(p.ios.Stdout, added+p.inProject(a.Experiments[0]))
 	}
 	if !p.repeated && !p.followed {

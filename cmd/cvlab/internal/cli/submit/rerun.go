@@ -127,7 +127,7 @@ func RetryCurrent(ctx context.Context, env *cli.Env, c *client.Client, ids []uin
 		p.uses = nil
 		all.Experiments = append(all.Experiments, added.Experiments...)
 		if !env.JSON {
-			fmt.Fprintln(env.Stdout, env.Text("cli.added_in_place", "experiment", added.Experiments[0].ID, "original", id))
+			fmt.Fprintf(env.Stdout, "run %d added to the queue in place of %d; it starts from the beginning\n", added.Experiments[0].ID, id)
 		}
 	}
 	if env.JSON {

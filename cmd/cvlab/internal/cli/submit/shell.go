@@ -65,7 +65,7 @@ run, and a copy of its files if it is yours. Other flags override its options.`,
 	flags := c.Flags()
 	optionFlags(env, flags, &f.request)
 	// These do not apply to a single terminal.
-	for _, name := range []string{"interactive", "set", "nodes", "retries", "max-parallel", "launcher"} {
+	for _, name := range []string{"interactive", "set", "machines", "retries", "max-parallel", "launcher"} {
 		_ = flags.MarkHidden(name)
 	}
 	flags.StringVar(&like, "like", "", "start with the code, environment, datasets and files of the run with this `ID`")

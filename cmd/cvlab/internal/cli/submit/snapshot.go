@@ -43,7 +43,7 @@ func withPending(r api.AddRequest, dirs []string) api.AddRequest {
 }
 
 // environmentsToSnapshot returns the environments on this computer that a command uses, innermost
-// first. An explicit --environment refers to what the machines have, which the server resolves.
+// first. An explicit --python refers to what the machines have, which the server resolves.
 func environmentsToSnapshot(f *submitFlags, r api.AddRequest, h submittedCommand) []string {
 	if f.noSnapshot || h.kit || h.environment != "" || r.Image != "" {
 		return nil

@@ -55,7 +55,7 @@ earlier. The rest of the file is left unchanged.`,
 	// The other options describe batch runs, or uploads from the current directory.
 	offered := []string{
 		"gpus", "gpu-memory", "cpus", "memory", "device", "where", "time-limit", "idle-limit", "project", "priority",
-		"environment", "image", "env", "dataset", "local-data",
+		"python", "image", "env", "dataset", "local-data",
 	}
 	options.VisitAll(func(option *pflag.Flag) {
 		if slices.Contains(offered, option.Name) {
@@ -165,7 +165,7 @@ func writeSSHConfig(env *cli.Env, f *sshConfigFlags, section, host string, hosts
 	}
 	if !f.remove {
 		text += "\nQueue an interactive run, or return to it: ssh " + host
-		text += "\n" + env.Text("cli.ssh_enter", "suffix", sshconfig.Suffix)
+		text += "\nEnter an active run, such as 17: ssh 17" + sshconfig.Suffix
 	}
 	return env.DoneLines(struct {
 		File    string   `json:"file"`

@@ -264,7 +264,7 @@ func followAll(ctx context.Context, env *cli.Env, a api.Added) error {
 	code := 0
 	failed := []uint64{}
 	for _, e := range a.Experiments {
-		fmt.Fprintf(env.Stderr, "==> run %d: %s <==\n", e.ID, term.Plain(display.NameOn(env.Stderr, e)))
+		fmt.Fprintf(env.Stderr, "==> run %d: %s <==\n", e.ID, term.Plain(display.Label(e)))
 		err := results.Follow(ctx, env.IO, c, e.ID, client.LogOptions{}, false)
 		ended, ok := errors.AsType[*exitcode.Error](err)
 		if err != nil && !ok {

@@ -134,7 +134,7 @@ def stay(args: Namespace, config: Any, gpus: int) -> None:
     if args.main_process_port:  # accelerate checks the port before PyTorch opens it
         args.main_process_port = ports.choose(int(args.main_process_port))
     if getattr(config, "num_machines", 1) > 1:
-        note(f"accelerate's config is for {config.num_machines} machines, but this run has one; request more with --nodes")
+        note(f"accelerate's config is for {config.num_machines} machines, but this run has one; request more with --machines")
     if not gpus or args.cpu or getattr(config, "use_cpu", False):
         return
     if args.num_processes is None:
