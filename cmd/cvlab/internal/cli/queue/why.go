@@ -22,14 +22,14 @@ func whyCommand(env *cli.Env) *cobra.Command {
 	var details bool
 	c := cli.ExperimentCommand(env, "why", "Explain why a run is waiting, slow, stalled or failed", askWhy,
 		func(ios *term.IO, id uint64, why explanation) error {
-			if details || !term.IsTerminal(ios.Stdout) {
+			if details {
 				return printWhy(ios, id, why)
 			}
 			lines := briefWhy(why.Explanation, term.Width(ios.Stdout), time.Now())
 			_, err := fmt.Fprintln(ios.Stdout, strings.Join(lines, "\n"))
 			return err
 		})
-	c.Flags().BoolVar(&details, "details", false, "also show each machine and GPU, estimates and stacks (default unless the output is a terminal)")
+	c.Flags().BoolVar(&details, "details", false, "also show each machine and GPU, estimates and stacks")
 	return c
 }
 
