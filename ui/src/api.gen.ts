@@ -688,7 +688,6 @@ export interface Detail {
   nodes: Array<string> | null;
   notes: string;
   order: number;
-  outage?: Outage | null;
   params: Record<string, unknown>;
   paused: Pause | null;
   pauses: number;
@@ -700,7 +699,6 @@ export interface Detail {
   protection?: Protection | null;
   reason: string;
   received?: Record<string, unknown>;
-  requeued: string;
   rerun_of: number | null;
   restart?: Restart | null;
   result: Result | null;
@@ -720,7 +718,6 @@ export interface Detail {
   transfer?: Transfer | null;
   user: string;
   waited_seconds: number | null;
-  warning?: string;
   work_dir?: string;
 }
 
@@ -955,7 +952,6 @@ export interface Experiment {
   nodes: Array<string> | null;
   notes: string;
   order: number;
-  outage?: Outage | null;
   params: Record<string, unknown>;
   paused: Pause | null;
   pauses: number;
@@ -965,7 +961,6 @@ export interface Experiment {
   progress: Progress | null;
   project: string;
   reason: string;
-  requeued: string;
   restart?: Restart | null;
   result: Result | null;
   sort_value?: string;
@@ -978,7 +973,6 @@ export interface Experiment {
   transfer?: Transfer | null;
   user: string;
   waited_seconds: number | null;
-  warning?: string;
 }
 
 export interface ExperimentsEvent {
@@ -1003,24 +997,17 @@ export interface Explanation {
   id: number;
   left: Estimate | null;
   line: number;
-  loader_wait?: LoaderWait | null;
   no_estimate?: string;
   nodes: Array<NodeReason> | null;
-  outage?: Outage | null;
   overrun?: boolean;
   paused?: Pause | null;
-  pausing?: Pause | null;
-  requeued?: string;
   sentence: string;
-  slow?: Slowdown | null;
-  stall?: Stall | null;
   start: string;
   starts_by: string | null;
   status: "pending" | "running" | "completed" | "failed" | "cancelled" | "held";
   summary: string;
   transfer?: Transfer | null;
   waited: Array<string> | null;
-  warning?: string;
 }
 
 export interface ExtendRequest {
@@ -1529,7 +1516,6 @@ export interface MetricSeries {
   diverged?: number | null | null;
   file: string;
   first_step: number | null;
-  former?: Array<string> | null;
   gaps?: number;
   in_epochs?: boolean;
   key: string;
@@ -1635,14 +1621,6 @@ export interface NotificationTest {
 export interface Notifications {
   delivery: Delivery;
   subscriptions: Array<Subscription> | null;
-}
-
-export interface Outage {
-  node: string;
-  nodes: Array<string> | null;
-  offline_at: string | null;
-  restarted_at: string | null;
-  state: string;
 }
 
 export interface Outcomes {
@@ -1937,6 +1915,7 @@ export interface ReceivedSecret {
 
 export interface ReindexAnswer {
   nodes: Array<Reindexed> | null;
+  warnings?: Array<Problem> | null;
 }
 
 export interface Reindexed {
@@ -1947,17 +1926,9 @@ export interface Reindexed {
   missing: number;
   name: string;
   node: string;
-  renamed?: Array<Rename> | null;
   runs: number;
   series: number;
   strangers: number;
-}
-
-export interface Rename {
-  from: string;
-  project: string;
-  runs: number;
-  to: string;
 }
 
 export interface Replica {
