@@ -1,15 +1,18 @@
 package cluster
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"path/filepath"
 	"testing"
 
 	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/cluster/recovery"
 	"github.com/deveronica/cvlab/executor/testlib/powerloss"
+	"github.com/deveronica/cvlab/fsm"
 )
 
 func poweredMachine(t *testing.T) (*powerloss.TestDisk, *machine) {
@@ -75,6 +78,27 @@ func TestPowerLossOfAFounder(t *testing.T) {
 			return err
 		}
 		return wantExperiments(t, c, acknowledged)
+	})
+}
+
+// The backup of a state below the floor is on disk before the raise is.
+func TestPowerLossAfterTheRaiseToTheFloor(t *testing.T) {
+	disk, m := poweredMachine(t)
+	m.start(foundedAs(fsm.Floor - 1))
+	submit(t, m, "a")
+	raised := disk.Now()
+	if err := m.stop(); err != nil {
+		t.Fatal(err)
+	}
+	disk.EachCrash(func(c powerloss.Crash) error {
+		if !c.After(raised) {
+			return nil
+		}
+		backup, err := os.ReadFile(filepath.Join(c.Dir, "raft", fmt.Sprintf("version-%d.backup", fsm.Floor-1)))
+		if err != nil {
+			return err
+		}
+		return fsm.New().Restore(bytes.NewReader(backup))
 	})
 }
 

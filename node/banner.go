@@ -71,8 +71,9 @@ func (n *Node) Banner(ctx context.Context, machines int) (Banner, error) {
 // WaitForLeader waits until the node has a leader. If it waits for an upgrade, or no member can
 // reach this machine, say is called with the cause and the fix.
 func (n *Node) WaitForLeader(ctx context.Context, say func(message.Message)) error {
-	if why := n.belowFloor(); !why.IsZero() {
-		say(why)
+	const usualRaise = 5 * time.Second
+	if !chans.WaitUpTo(ctx, n.member.AtFloor(), usualRaise) && ctx.Err() == nil {
+		say(message.New("cluster.version_below_floor"))
 		if err := chans.Wait(ctx, n.member.AtFloor()); err != nil {
 			return err
 		}

@@ -23,23 +23,15 @@ func (n *Node) fromFloor(loops []loop) []loop {
 	return loops
 }
 
-// belowFloor returns why the node does not work yet, or the zero message.
-func (n *Node) belowFloor() message.Message {
-	if chans.IsClosed(n.member.AtFloor()) {
-		return message.Message{}
-	}
-	return message.New("cluster.version_below_floor")
-}
-
 // refuseBelowFloor keeps requests from the API until the state has reached fsm.Floor. The watchdog's
 // health check passes.
 func (n *Node) refuseBelowFloor(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		why := n.belowFloor()
-		if why.IsZero() || r.URL.Path == "/healthz" {
+		if chans.IsClosed(n.member.AtFloor()) || r.URL.Path == "/healthz" {
 			next.ServeHTTP(w, r)
 			return
 		}
+		why := message.New("cluster.version_below_floor")
 		w.Header().Set("Content-Type", "application/problem+json")
 		w.WriteHeader(http.StatusServiceUnavailable)
 		_ = json.NewEncoder(w).Encode(api.NewError(http.StatusServiceUnavailable, why)) // the client may be gone
