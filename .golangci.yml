@@ -2,7 +2,7 @@
 version: "2"
 run:
   # These tests need a cvlab-kit checkout, ML frameworks or a memory controller, so CI only lints them.
-  build-tags: [integration]
+  build-tags: [full, integration]
 linters:
   default: standard
   exclusions:

@@ -8,7 +8,8 @@ setup_full_run() {
 	# A missing requirement is a failure, and the tests that need the whole machine run too.
 	export CVLAB_TEST=all
 	# Releases are built with -trimpath, so nothing is compiled twice. No step uses a debugger.
-	export GOFLAGS='-trimpath -gcflags=all=-dwarf=false'
+	# The tag adds the tests that the quick run does not even compile.
+	export GOFLAGS='-trimpath -gcflags=all=-dwarf=false -tags=full'
 	# Compilers, linkers and simulations otherwise spend a third of their time on collecting garbage.
 	export GOGC=400
 

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -49,6 +50,7 @@ func later(a, b time.Time) time.Time {
 // A wrong clock moves a random history eleven years ahead at its midpoint. The history continues
 // for a while, and then the clock is corrected.
 func TestSetClockLeavesNothingAhead(t *testing.T) {
+	needs.Slow(t)
 	const ahead = 11 * 365 * 24 * time.Hour
 	for seed := range 40 {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -96,6 +97,7 @@ func TestNoSaveOverwritesWhatItsSenderHasNotSeen(t *testing.T) {
 
 // The limits are rules of apply: changing one requires a new state version.
 func TestLimitsOfReportsAndViews(t *testing.T) {
+	needs.Slow(t)
 	l := foundedAs(t, fsm.Newest)
 	refused := func(c fsm.Command, code string) {
 		t.Helper()

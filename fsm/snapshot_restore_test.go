@@ -5,10 +5,12 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/fsm"
 )
 
 func TestASnapshotOfManyBlocksIsReadOnSeveralCores(t *testing.T) {
+	needs.Slow(t)
 	l := foundedAs(t, fsm.Newest)
 	l.submit(10_000)
 	l.ok(&fsm.Cancel{Experiments: l.submit(5000)})

@@ -12,11 +12,13 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/fsm"
 )
 
 // A raise that skips versions runs the same migrations as a series of single raises.
 func TestRaiseSkipsVersions(t *testing.T) {
+	needs.Slow(t)
 	// These differ because the two logs have different numbers of entries.
 	ofLog := regexp.MustCompile(`(?m)^\{"(format|lines|table":"audit)".*\n|"(audited|keep_index|mark_index|modify_index)":\d+|"fixed_limits":"[^"]*"`)
 	for seed := range 10 {

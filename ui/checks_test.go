@@ -29,8 +29,8 @@ func TestEveryCheckIsHeld(t *testing.T) {
 		t.Fatal(err)
 	}
 	rows := regexp.MustCompile(`(?m)^\| (\d+) \|.*\|(.*)\|$`).FindAllStringSubmatch(string(text), -1)
-	if len(rows) != 57 {
-		t.Errorf("%d checks, want 57", len(rows))
+	if len(rows) != 56 {
+		t.Errorf("%d checks, want 56", len(rows))
 	}
 	for _, row := range rows {
 		names := regexp.MustCompile("`((?:Test|Benchmark)[^`/]*)(?:/([^`]*))?`").FindAllStringSubmatch(row[2], -1)

@@ -23,7 +23,7 @@ import (
 	"github.com/deveronica/cvlab/ui/docs"
 )
 
-//go:generate go run ./build
+//go:generate go run -tags full ./build
 
 //go:embed dist
 var dist embed.FS

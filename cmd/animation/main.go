@@ -1,8 +1,10 @@
+//go:build full
+
 // Command animation records the animation in README.md. It starts three real nodes with simulated
 // GPUs, films the web UI in Chromium while the built-in example trains, kills the training's node
 // with all its jobs, and waits until the training has resumed on another. That takes three minutes.
 //
-//	go run ./cmd/animation .github/demo.gif
+//	go run -tags full ./cmd/animation .github/demo.gif
 //
 // The animation uses the Inter font if it is installed.
 package main

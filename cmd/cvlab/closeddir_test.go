@@ -1,3 +1,5 @@
+//go:build full
+
 package main
 
 import (
@@ -113,7 +115,7 @@ func TestAClosedDirectoryWithoutMountNamespaces(t *testing.T) {
 		log, err := os.ReadFile(m.Dir + ".log")
 		return err == nil && strings.Contains(string(log), "warning  this machine "+problem)
 	})
-	for _, command := range [][]string{{"why", word(id)}, {"machine", "list"}, {"doctor"}} {
+	for _, command := range [][]string{{"why", word(id), "--details"}, {"machine", "list"}, {"doctor"}} {
 		l.eventually(time.Minute, "the fix from "+command[0], func() bool {
 			out, errs, _ := m.cvlab(command...)
 			return strings.Contains(out+errs, problem) && strings.Contains(out+errs, fix)

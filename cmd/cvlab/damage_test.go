@@ -1,3 +1,5 @@
+//go:build full
+
 package main
 
 import (
@@ -69,7 +71,7 @@ func TestDamageStory(t *testing.T) {
 	said, code := c.runs([]string{"CVLAB_TEST_MACHINE=B"}, "up")
 	refusedWith(t, said, code, "copied from another machine", "cvlab machine reset-identity")
 	said, code = c.runs(nil, "up")
-	refusedWith(t, said, code, "another machine at "+m2.Mesh+" uses this node's key")
+	refusedWith(t, said, code, "another machine at "+m2.Mesh+" uses this machine's key")
 	c.must("machine", "reset-identity")
 	c.join(m1, l.joinToken(1, time.Hour))
 	if s, err := m1.client().Cluster(t.Context()); err != nil || len(s.Nodes) != 4 || len(s.Problems) != 0 {

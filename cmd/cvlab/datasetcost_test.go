@@ -1,3 +1,5 @@
+//go:build full
+
 package main
 
 import (
@@ -86,7 +88,7 @@ func TestAMemberRunsOnALargeOriginal(t *testing.T) {
 // BenchmarkSharedOriginal measures a member's first run on another's original, and her first after
 // the owner has added a file. A private original cannot be ID-mapped. Run it as root:
 //
-//	go test ./cmd/cvlab -run '^$' -bench SharedOriginal -benchtime 1x -timeout 1h
+//	go test -tags full ./cmd/cvlab -run '^$' -bench SharedOriginal -benchtime 1x -timeout 1h
 func BenchmarkSharedOriginal(b *testing.B) {
 	for _, kind := range []struct{ name, umask string }{{"public", "022"}, {"private", "077"}} {
 		for _, files := range []int{20_000, 200_000} {

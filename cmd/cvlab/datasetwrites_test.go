@@ -1,3 +1,5 @@
+//go:build full
+
 package main
 
 import (
@@ -75,7 +77,8 @@ run --dataset shots --set "seed=[$(seq -s, %d)]" -- sh -ec 'cd data/shots; touch
 func (l viewLab) wantWrites(id uint64, want ...string) {
 	l.t.Helper()
 	var got []string
-	for _, match := range regexp.MustCompile(`(?m)^dataset-writes-1/shots/(\S+)`).FindAllStringSubmatch(l.sh("cvlab files "+word(id)), -1) {
+	files, _, _ := strings.Cut(l.sh("cvlab files "+word(id)), "\nMedia:")
+	for _, match := range regexp.MustCompile(`(?m)^dataset-writes-1/shots/(\S+)`).FindAllStringSubmatch(files, -1) {
 		got = append(got, match[1])
 	}
 	if slices.Sort(got); !slices.Equal(got, want) {

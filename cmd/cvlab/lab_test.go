@@ -31,22 +31,11 @@ var testProgram = struct{ path string }{}
 // noDebugInfo leaves out what only a debugger reads, which is most of the linker's work.
 const noDebugInfo = "-ldflags=-w"
 
+// isolatedVariable names the binary under test in a process started by isolated.
+const isolatedVariable = "CVLAB_TEST_ISOLATED"
+
 func TestMain(m *testing.M) {
-	if len(os.Args) == 3 && os.Args[1] == gangJob {
-		if err := trainTogether(os.Args[2]); err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			os.Exit(1)
-		}
-		os.Exit(0)
-	}
-	if len(os.Args) == 3 && os.Args[1] == savingJob {
-		fmt.Fprintln(os.Stderr, saveOften(os.Args[2]))
-		os.Exit(1)
-	}
-	if len(os.Args) == 3 && os.Args[1] == servingJob {
-		fmt.Fprintln(os.Stderr, servePages(os.Args[2]))
-		os.Exit(1)
-	}
+	runAsJob()
 	if testProgram.path = os.Getenv(isolatedVariable); testProgram.path != "" {
 		os.Exit(m.Run())
 	}

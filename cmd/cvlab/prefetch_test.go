@@ -1,3 +1,5 @@
+//go:build full
+
 package main
 
 import (
@@ -34,7 +36,7 @@ func TestAWaitingRunShowsItsCopy(t *testing.T) {
 	if out := other.must("queue"); !strings.Contains(out, "/pets to m2") {
 		t.Errorf("queue does not show the copy:\n%s", out)
 	}
-	if out := other.must("why", "1"); !strings.Contains(out, "/pets to m2 (") || !strings.Contains(out, "% of ") {
+	if out := other.must("why", "1", "--details"); !strings.Contains(out, "/pets to m2 (") || !strings.Contains(out, "% of ") {
 		t.Errorf("why does not show its progress:\n%s", out)
 	}
 	if x, err := other.client().Why(t.Context(), 1); err != nil || x.Transfer == nil || x.Estimate == nil {

@@ -154,7 +154,7 @@ func (c *containerLab) await(command string, id uint64, want string) {
 		}
 	}()
 	c.lab.eventually(time.Minute, fmt.Sprintf("%q from cvlab %s %d", want, command, id), func() bool {
-		out, _, _ = c.cvlab(command, word(id))
+		out, _, _ = c.cvlab(append(strings.Fields(command), word(id))...)
 		return strings.Contains(out, want)
 	})
 }
@@ -162,7 +162,7 @@ func (c *containerLab) await(command string, id uint64, want string) {
 // expectFault checks that an experiment keeps waiting, with the remedy as its reason.
 func (c *containerLab) expectFault(id uint64, remedy string) {
 	c.t.Helper()
-	c.await("why", id, remedy)
+	c.await("why --details", id, remedy)
 	c.must("cancel", word(id))
 }
 

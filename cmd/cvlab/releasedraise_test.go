@@ -1,3 +1,5 @@
+//go:build full
+
 package main
 
 import (
@@ -34,7 +36,8 @@ func TestReleasedDataSurvivesAKilledRaise(t *testing.T) {
 				}
 				m.lab.env = nil
 				m.restart()
-				m.raiseVersion()
+				m.cvlab("cluster", "raise") // it is refused if the interrupted one has been committed
+				m.lab.waitVersion(fsm.Newest)
 				r.compare(m, true)
 			})
 		}

@@ -1,3 +1,5 @@
+//go:build full
+
 package main
 
 import (
@@ -21,7 +23,7 @@ import (
 // the API, so that they hold for any storage format.
 
 // versionsWithRuns lists the state versions whose fixtures have those runs.
-var versionsWithRuns = []int{fsm.Version17, fsm.Version18, fsm.Version19}
+var versionsWithRuns = []int{17, 18, 19}
 
 // attemptFiles describes files that an attempt left.
 type attemptFiles struct {
@@ -113,10 +115,10 @@ func TestReleasedRunsContinue(t *testing.T) {
 					m.raiseVersion()
 				}
 				m.continueReleasedRuns()
-				if released >= fsm.Version18 {
+				if released >= 18 {
 					m.continueRunsOfVersion18()
 				}
-				if released >= fsm.Version19 {
+				if released >= 19 {
 					m.continueRunsOfVersion19()
 				}
 				for _, attempt := range r.holds(t).Attempts {

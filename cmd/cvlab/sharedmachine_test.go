@@ -1,3 +1,5 @@
+//go:build full
+
 package main
 
 import (
@@ -16,9 +18,6 @@ import (
 
 	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
-
-// isolatedVariable names the binary under test in a process started by isolated.
-const isolatedVariable = "CVLAB_TEST_ISOLATED"
 
 // labAddress represents a server on the lab's network. It is on the loopback interface of an
 // isolated test.

@@ -1,3 +1,5 @@
+//go:build full
+
 package main
 
 import (
@@ -63,7 +65,7 @@ func fourPeopleShare(t *testing.T, daemon string) {
 	}
 
 	ana.must("run", "--no-code", "--gpus", "1", "--", "true")
-	if why := ana.must("why", "5"); !strings.Contains(why, "limit") {
+	if why := ana.must("why", "5", "--details"); !strings.Contains(why, "limit") {
 		t.Errorf("a GPU is free, and ana is at her limit: %s", why)
 	}
 	for args, want := range map[string]string{"run --no-code --gpus 1 -- true": "limit", "cancel 2": "bob", "priority 5 urgent": "urgent", "limit rm --everyone": "admin"} {
@@ -91,7 +93,7 @@ func fourPeopleShare(t *testing.T, daemon string) {
 		banner, err := os.ReadFile(s.Dir + ".log")
 		l.must(err)
 		for command, said := range map[string]string{"up": string(banner), "cluster": tim.must("cluster")} {
-			if !strings.Contains(said, "as lab") || !strings.Contains(said, "administrator token") {
+			if !strings.Contains(said, "the account lab") || !strings.Contains(said, "administrator token") {
 				t.Errorf("cvlab %s does not say what one account for all means:\n%s", command, said)
 			}
 		}

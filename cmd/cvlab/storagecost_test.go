@@ -1,3 +1,5 @@
+//go:build full
+
 package main
 
 import (
@@ -27,7 +29,7 @@ const costPatience = 30 * time.Minute
 // Run it as root on an idle machine, because it counts all loopback traffic. TMPDIR selects the
 // disk.
 //
-//	go test ./cmd/cvlab -run '^$' -bench StorageCost -benchtime 1x -timeout 1h
+//	go test -tags full ./cmd/cvlab -run '^$' -bench StorageCost -benchtime 1x -timeout 1h
 func BenchmarkStorageCost(b *testing.B) {
 	b.Run("save", benchmarkSave)
 	b.Run("retry", benchmarkRetry)

@@ -1,3 +1,5 @@
+//go:build full
+
 package main
 
 import (
@@ -87,8 +89,8 @@ func storyWait(t *testing.T, l *lab, m *machine) {
 	m.expect(t, 0, append(say("run --gpus 2 --name big --"), l.job("600", 0)...), "run 1 added", "big")
 	l.ended(m, "1", fsm.Running)
 	m.expect(t, 0, say("run --gpus 1 --name small -- true"), "run 2")
-	l.eventually(10*time.Second, "a reason", func() bool { return strings.Contains(m.must("why", "2"), "of 2 GPUs") })
-	m.expect(t, 0, say("why 2"), "m1", "0 of 2 GPUs", "run 1")
+	l.eventually(10*time.Second, "a reason", func() bool { return strings.Contains(m.must("why", "2", "--details"), "of 2 GPUs") })
+	m.expect(t, 0, say("why 2 --details"), "m1", "0 of 2 GPUs", "run 1")
 	m.expect(t, 0, say("queue"), "1 pending, 1 running", "big", "small", "m1 (2 GPUs)", "Needs 1 GPU")
 	m.expect(t, 0, say("show 1"), "running", "2 GPUs", "ATTEMPT", "m1")
 	m.expect(t, 0, say("machine list"), "m1", "busy", "Simulated")
@@ -314,7 +316,7 @@ func storyDrain(t *testing.T, l *lab, m *machine) {
 	m.expect(t, 0, say("machine drain m1"), "cvlab machine resume m1")
 	m.expect(t, 0, say("machine list"), "draining")
 	id := m.added(t, say("--gpus 1 -- true")...)
-	l.eventually(10*time.Second, "the reason", func() bool { return strings.Contains(m.must("why", id), "drain") })
+	l.eventually(10*time.Second, "the reason", func() bool { return strings.Contains(m.must("why", id, "--details"), "drain") })
 	m.expect(t, 0, say("machine resume m1"), "Resumed scheduling")
 	m.expect(t, 0, say("logs -f %s", id))
 	m.expect(t, exitFailed, say("machine drain nowhere"), "nowhere")
@@ -326,7 +328,7 @@ func TestRoles(t *testing.T) {
 	l := newLab(t, 1, "--server-only", "--sim-gpus", "1")
 	server := l.machines[0]
 	id := server.added(t, say("--gpus 1 -- true")...)
-	l.eventually(10*time.Second, "a reason", func() bool { return strings.Contains(server.must("why", id), "m1") })
+	l.eventually(10*time.Second, "a reason", func() bool { return strings.Contains(server.must("why", id, "--details"), "m1") })
 	server.expect(t, 0, say("queue"), "1 pending, 0 running")
 	worker := l.machine("worker", "--client-only", "--sim-gpus", "1")
 	worker.join(server, l.joinToken(1, time.Hour))

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 )
@@ -81,6 +82,7 @@ func TestRerunsAreNoSeeds(t *testing.T) {
 // TestErrorRates simulates sweeps in which the first value of a is better by some standard
 // deviations. With -v, it prints the table in DESIGN.md.
 func TestErrorRates(t *testing.T) {
+	needs.Slow(t)
 	const sweeps = 200
 	for _, c := range []struct {
 		name           string

@@ -1,3 +1,5 @@
+//go:build full
+
 // Package browser looks at the pages as people do: in a real Chromium, over the real API. See ui/DESIGN.md for how to write such a
 // test. Without Chromium they are skipped, except where CI=true.
 package browser

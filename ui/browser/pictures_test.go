@@ -1,3 +1,5 @@
+//go:build full
+
 package browser
 
 import (
@@ -9,7 +11,7 @@ import (
 	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
-// TestPictures takes the pictures of the manual: CVLAB_PICTURES=$PWD/ui/docs/pictures go test ./ui/browser -run TestPictures
+// TestPictures takes the pictures of the manual: CVLAB_PICTURES=$PWD/ui/docs/pictures go test -tags full ./ui/browser -run TestPictures
 func TestPictures(t *testing.T) {
 	if os.Getenv("CVLAB_PICTURES") == "" {
 		needs.Machine(t)

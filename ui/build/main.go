@@ -1,3 +1,5 @@
+//go:build full
+
 // Command build makes ui/dist from ui/src and ui/third_party. It needs only Go: esbuild is a library, and what the pages use
 // lies in the repository. "go generate ./ui" runs it.
 package main

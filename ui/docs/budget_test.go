@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/yuin/goldmark/extension"
+
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 const reportSize = 512 << 10
@@ -74,6 +76,7 @@ func ordinaryTexts(size int) map[string]string {
 }
 
 func TestCostlyTextsAreRefused(t *testing.T) {
+	needs.Slow(t)
 	for name, source := range costlyTexts(reportSize) {
 		t.Run(name, func(t *testing.T) {
 			_, err := ReadUserText("Fine.\n\n"+source, noBlocks)
@@ -85,6 +88,7 @@ func TestCostlyTextsAreRefused(t *testing.T) {
 }
 
 func TestLongOrdinaryTextsAreRead(t *testing.T) {
+	needs.Slow(t)
 	for name, source := range ordinaryTexts(reportSize) {
 		t.Run(name, func(t *testing.T) {
 			if doc, err := ReadUserText(source, noBlocks); err != nil || len(doc.Body) == 0 {

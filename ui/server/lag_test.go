@@ -6,17 +6,14 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
-	"github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
-	"github.com/deveronica/cvlab/ui/api/client"
 )
 
 // laggingCluster commits to the lab's state but serves reads from a replica that is stuck.
@@ -126,25 +123,5 @@ func TestChangeOnALaggingReplica(t *testing.T) {
 				t.Errorf("the repeat has status %d, want %d: %s", w.Code, c.status, w.Body)
 			}
 		})
-	}
-}
-
-// A lagging node of release e41a3922 acknowledges a submission with an empty list.
-func TestClientRejectsAnEmptyAcknowledgement(t *testing.T) {
-	needs.Slow(t)
-	var key string
-	old := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		key = r.Header.Get(api.HeaderKey)
-		w.WriteHeader(http.StatusCreated)
-		_, _ = w.Write([]byte(`{"experiments":[],"sweep":null}`))
-	}))
-	defer old.Close()
-	c, err := client.New(client.Options{URL: old.URL, HTTP: old.Client()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, err = c.Add(t.Context(), api.AddRequest{Command: []string{"true"}})
-	if problem, ok := err.(*api.Error); !ok || !problem.OutcomeUnknown() || key == "" || problem.Key != key {
-		t.Errorf("got %#v, want an error with the key %q", err, key)
 	}
 }

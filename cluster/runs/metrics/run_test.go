@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 // place is one run directory with a clock that a test moves.
@@ -123,6 +124,7 @@ func TestTableThatIsWrittenAnew(t *testing.T) {
 
 // TestLongFileIsReadOnce appends to a file of some megabytes; what was read is not read again, and a file that was written anew is.
 func TestLongFileIsReadOnce(t *testing.T) {
+	needs.Slow(t)
 	p := newPlace(t)
 	var text strings.Builder
 	for i := range 100_000 {

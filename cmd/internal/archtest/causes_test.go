@@ -8,11 +8,13 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
 // A decision that inspects a message breaks unnoticed when the message is split or replaced.
 func TestDecisionsDoNotInspectMessages(t *testing.T) {
+	needs.Slow(t)
 	const advice = "return a typed cause with the message, or decode it with message.Causes"
 	fset, all := parseAll(t)
 	for _, s := range all {

@@ -52,6 +52,7 @@ var densityRules = []struct {
 }}
 
 func TestNewCodeIsNotDense(t *testing.T) {
+	needs.Slow(t)
 	fset, all := parseAll(t)
 	isOld := filesOfFirstRelease(t)
 	for _, s := range all {

@@ -14,6 +14,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 // trial is a run in a directory of its own.
@@ -57,6 +59,7 @@ func read(t *testing.T, parts ...string) string {
 }
 
 func TestItLearnsToReadDigits(t *testing.T) {
+	needs.Slow(t)
 	for _, text := range []string{
 		"optimizer: adam(lr=0.005)\nepochs: 8\nseed: 1", "optimizer: adamw(lr=0.005, weight_decay=0.01)\nepochs: 8\nseed: 2",
 		"optimizer: sgd(lr=0.05)\nepochs: 8\nseed: 3", "hidden: '[48, 24]'\nlr: 0.005\nepochs: 8\nseed: 4",
@@ -97,6 +100,7 @@ func sameEnd(t *testing.T, what, straight, resumed string) {
 }
 
 func TestThreeAndThreeEpochsAreSix(t *testing.T) {
+	needs.Slow(t)
 	for _, text := range []string{"optimizer: adam\n", "optimizer: sgd\nweight_decay: 0.001\n", "optimizer: adamw\nhidden: '[12, 8]'\n"} {
 		straight, resumed := t.TempDir(), t.TempDir()
 		fit(t, straight, text+"epochs: 6")
@@ -180,6 +184,7 @@ func TestSIGUSR1SavesAndGoesOn(t *testing.T) {
 }
 
 func TestContextEndsLikeSIGTERM(t *testing.T) {
+	needs.Slow(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	dir := t.TempDir()

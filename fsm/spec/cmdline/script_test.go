@@ -30,7 +30,7 @@ func TestScan(t *testing.T) {
 }
 
 func TestDeepNestingIsNotParsed(t *testing.T) {
-	if _, err := Scan(strings.Repeat("$(", 5000)+"a"+strings.Repeat(")", 5000)); err == nil {
+	if _, err := Scan(strings.Repeat("$(", 5000) + "a" + strings.Repeat(")", 5000)); err == nil {
 		t.Error("the script was parsed")
 	}
 }

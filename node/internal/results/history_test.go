@@ -21,6 +21,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/cluster/runs/metrics"
 	"github.com/deveronica/cvlab/cluster/runs/metrics/formats"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/internal/fixture"
@@ -30,7 +31,7 @@ import (
 	"github.com/deveronica/cvlab/ui/runaccess"
 )
 
-var programCount = flag.Int("programs", 60, "number of programs that TestInterruptionsChangeNothing simulates")
+var programCount = flag.Int("programs", needs.Rounds(60), "number of programs that TestInterruptionsChangeNothing simulates")
 
 // runDirs serves the directories of attempts, as the archive does.
 type runDirs struct {

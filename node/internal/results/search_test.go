@@ -36,7 +36,7 @@ func TestSearchWaitsForAValidationMetric(t *testing.T) {
 // While a goal is a former name, new trials must rank by the same metric as the earlier ones.
 func TestFormerGoalFindsItsMetricUntilItIsMigrated(t *testing.T) {
 	f := fixture.EmptyReplica(t)
-	f.Must(&fsm.Found{Version: fsm.Version19, Cluster: "c", Name: "lab", Node: fixture.Machine(fixture.NodeA, "a")})
+	f.Must(&fsm.Found{Version: fsm.Floor, Cluster: "c", Name: "lab", Node: fixture.Machine(fixture.NodeA, "a")})
 	f.Must(&fsm.SetProject{Name: "p", Metric: new("acc"), Goal: new(fsm.Max)})
 	f.Must(&fsm.Import{
 		Node: fixture.NodeA, Origin: "o", Spec: fsm.Spec{Project: "p"}, StartedAt: simulationStart, EndedAt: simulationStart, Class: fsm.ClassCompleted,

@@ -57,6 +57,7 @@ func TestAPauseCostsTwoMinutes(t *testing.T) {
 }
 
 func TestPausesConserveWork(t *testing.T) {
+	needs.Slow(t)
 	lab := Lab{2, 4}
 	trace := Shares{Resumable: 0.8, Progress: 0.7}.Apply(Workload{Jobs: 150, Load: 0.9, Longest: 12 * time.Hour}.Generate(lab, 1), 1)
 	o := play(t, trace, lab, Options{})

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
+
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 func configure(t *testing.T, args string) (*Config, error) {
@@ -67,6 +69,7 @@ func TestTargetsAreJudged(t *testing.T) {
 }
 
 func TestTargetsAsJSON(t *testing.T) {
+	needs.Slow(t)
 	c, err := configure(t, "--targets --only r50,l100 --traces 2 --nodes 1 --gpus 4 --jobs 100")
 	if err != nil {
 		t.Fatal(err)

@@ -15,6 +15,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/help"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 // execute runs a command line that needs no server.
@@ -152,6 +153,7 @@ func helpOf(t *testing.T, c *cobra.Command, flag string) string {
 }
 
 func TestShortHelpFitsOneScreen(t *testing.T) {
+	needs.Slow(t)
 	flag, rare := regexp.MustCompile(`(?m)^  (-\w, )?--`), regexp.MustCompile(`(?m)^  --(resume|preemptible|no-snapshot) `)
 	for _, c := range allCommands() {
 		text := helpOf(t, c, "-h")
@@ -173,6 +175,7 @@ func TestShortHelpFitsOneScreen(t *testing.T) {
 }
 
 func TestHelpUsesOneWordPerConcept(t *testing.T) {
+	needs.Slow(t)
 	old := regexp.MustCompile(`(?i)\b(experiments?|nodes?|unreachable|ckpt ls|cvlab media)\b`)
 	accountRule := regexp.MustCompile(`person\|node|\n  node  |or\s+node\s+for`)
 	for _, c := range allCommands() {
