@@ -37,6 +37,7 @@ func digestAfter(entries int) int { return max(digestEvery, entries/20) }
 // of apply must never change within a version. Put new behavior behind the next version, as
 // DESIGN.md explains.
 func TestRecordedLogs(t *testing.T) {
+	needs.Slow(t)
 	if *record {
 		recordLogs(t, fsm.Newest)
 	}

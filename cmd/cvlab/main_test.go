@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/clitest"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 // A signal's code is given only when the signal is what ended the command.
@@ -143,6 +144,7 @@ func TestWrongUsage(t *testing.T) {
 }
 
 func TestNoServer(t *testing.T) {
+	needs.Slow(t)
 	clitest.AtHome(t)
 	t.Setenv("CVLAB_SERVER_URL", "http://127.0.0.1:1")
 	var out, errs bytes.Buffer

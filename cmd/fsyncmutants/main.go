@@ -1,6 +1,8 @@
+//go:build full
+
 // Command fsyncmutants checks that the tests detect a missing sync.
 //
-//	go run ./cmd/fsyncmutants [PATTERN]
+//	go run -tags full ./cmd/fsyncmutants [PATTERN]
 //
 // It finds every sync in the product, removes one at a time, and expects the test that syncs.txt
 // names for it to fail. PATTERN is a regular expression that selects a subset. Run it as root from

@@ -1,3 +1,5 @@
+//go:build full
+
 // Package archtest checks the repository's layout: the direction of imports, the owners of
 // third-party libraries, and the determinism of fsm. It has tests only.
 package archtest

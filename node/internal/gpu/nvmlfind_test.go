@@ -1,4 +1,4 @@
-//go:build cgo && linux && !nonvml
+//go:build cgo && linux && !nonvml && full
 
 package gpu
 

@@ -17,7 +17,7 @@ mutant() { # NAME SEED FILE TEXT REPLACEMENT [TEST]
 	[[ $source == *"$4"* ]] || { echo "$1: $3 no longer has: $4" >&2 && exit 2; }
 	printf '%s\n' "${source/"$4"/"$5"}" >"$work/mutant.go"
 	printf '{"Replace": {"%s": "%s"}}' "$(realpath -s "$3")" "$work/mutant.go" >"$work/overlay.json"
-	go test -c -vet=off -ldflags=-w -overlay "$work/overlay.json" -o "$work/test" ./model
+	go test -c -tags full -vet=off -ldflags=-w -overlay "$work/overlay.json" -o "$work/test" ./model
 	# A mutant that only crashes or hangs proves nothing about the checks.
 	"$work/test" -test.run "${6:-TestHistories}" -test.failfast -test.timeout 20m -seed "$2" -histories "$histories" >"$work/log" || true
 	printf '%s: ' "$1"
