@@ -55,8 +55,8 @@ func (h *history) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
 	var response any
 	w.Header().Set("Content-Type", "application/json")
-	switch {
-	case r.URL.Path == "/api/sweeps":
+	switch r.URL.Path {
+	case "/api/sweeps":
 		response = api.SweepsAnswer{Sweeps: []api.Sweep{{ID: 40, Name: "template"}}}
 	default:
 		part := strings.Trim(strings.TrimPrefix(q.Get("text"), "name:"), `"`)

@@ -33,6 +33,11 @@ func UnknownCommand(cmd *cobra.Command, args []string) error {
 			meant = verb
 		}
 	}
+	for i, path := range meant {
+		if !cmd.HasParent() && strings.Contains(path, " ") {
+			meant[i] = "cvlab " + path
+		}
+	}
 	if len(meant) > 0 {
 		advice = "Did you mean " + strings.Join(meant, " or ") + "?"
 	}
