@@ -315,9 +315,10 @@ type Attempt struct {
 	// Verdict and Evidence are as in ReportResume.
 	Verdict  Verdict         `json:"verdict,omitempty"`
 	Evidence message.Message `json:"evidence,omitzero"`
-	// Borrowed and Overtook are as in Assign.
-	Borrowed bool `json:"borrowed,omitempty"`
-	Overtook bool `json:"overtook,omitempty"`
+	// Borrowed, Overtook and Waived are as in Assign.
+	Borrowed bool     `json:"borrowed,omitempty"`
+	Overtook bool     `json:"overtook,omitempty"`
+	Waived   []string `json:"waived,omitempty"`
 	// High and Discounted specify that fair share charges it at HighRate and at ResumableRate.
 	// Proven is set if it has published a checkpoint, or its program was seen to resume.
 	High       bool `json:"high,omitempty"`

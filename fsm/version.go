@@ -87,7 +87,8 @@ import (
 //	   files of unfinished runs are chosen when those end; checkpoints can be deleted on their own;
 //	   an idempotency key identifies the client's request, whatever a node derives from it
 //	20 a metric has one name, which goals, searches, views and reports get in place of former ones;
-//	   retention gives notice when a run that is read again loses a metric
+//	   retention gives notice when a run that is read again loses a metric;
+//	   an attempt records the optional inputs without which it may start
 const (
 	Oldest    = 1
 	Version2  = 2

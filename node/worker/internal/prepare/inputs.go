@@ -21,33 +21,42 @@ type heldTrees struct {
 }
 
 // holdInputs takes a lease on each input of an attempt until Release, and returns them by tree. An
-// optional input is left out only if the planner knew that this machine lacks it.
-func (p *Preparer) holdInputs(ctx context.Context, token fsm.Token, inputs []fsm.Input) (map[string]*trees.Lease, error) {
+// optional input is left out only if the planner has waived it.
+func (p *Preparer) holdInputs(ctx context.Context, a *fsm.Attempt, inputs []fsm.Input) (map[string]*trees.Lease, error) {
 	held := map[string]*trees.Lease{}
 	for _, in := range inputs {
 		if held[in.Tree] != nil {
 			continue
 		}
-		lease := (*trees.Lease)(nil)
-		err := errors.ErrUnsupported
-		listed := false
-		if p.cfg.Trees != nil {
-			listed = p.Replica.View().Tree(in.Tree).CompleteOn(p.Replica.ID())
-			lease, err = p.cfg.Trees.Use(ctx, in.Tree)
-		}
+		v := p.Replica.View()
+		// Before Version20, the only sign of a waiver is that the machine is not a holder.
+		waived := slices.Contains(a.Waived, in.Tree) || v.Version() < fsm.Version20
+		expected := !waived || v.Tree(in.Tree).CompleteOn(p.Replica.ID())
+		lease, err := p.hold(ctx, a.Token, in.Tree)
 		switch {
 		case err == nil:
 			held[in.Tree] = lease
-			p.held.add(token, lease)
 		case ctx.Err() != nil:
 			return held, context.Cause(ctx)
-		case listed && p.awaitUnlisted(ctx, in.Tree):
+		case expected && p.awaitUnlisted(ctx, in.Tree):
 			return held, outdated{message.Err("input.not_here", "input", in.Name(), "error", message.Of(err))}
-		case listed || !in.Optional:
+		case expected || !in.Optional:
 			return held, hook.NotHere(message.Err("input.not_here", "input", in.Name(), "error", message.Of(err)))
 		}
 	}
 	return held, nil
+}
+
+// hold takes a lease on a tree until Release.
+func (p *Preparer) hold(ctx context.Context, token fsm.Token, tree string) (*trees.Lease, error) {
+	if p.cfg.Trees == nil {
+		return nil, errors.ErrUnsupported
+	}
+	lease, err := p.cfg.Trees.Use(ctx, tree)
+	if err == nil {
+		p.held.add(token, lease)
+	}
+	return lease, err
 }
 
 // awaitUnlisted reports whether the state stops listing this machine as a holder of one of some
@@ -90,14 +99,14 @@ func (p *Preparer) Hold(ctx context.Context, token fsm.Token, user *account.Acco
 	if s == nil {
 		return // the open attempt protects its inputs once the replica has it
 	}
-	held, err := p.holdInputs(ctx, token, s.Inputs)
-	for _, lease := range held {
-		if user != nil && !lease.Original {
-			err = errors.Join(err, lease.Grant(user.UID))
+	for _, in := range s.Inputs {
+		lease, err := p.hold(ctx, token, in.Tree)
+		if err == nil && user != nil && !lease.Original {
+			err = lease.Grant(user.UID)
 		}
-	}
-	if err != nil {
-		p.Logger.InfoContext(ctx, "failed to hold the inputs of a recovered attempt", "token", token.String(), "error", err)
+		if err != nil {
+			p.Logger.InfoContext(ctx, "failed to hold an input of a recovered attempt", "token", token.String(), "tree", in.Tree, "error", err)
+		}
 	}
 }
 
