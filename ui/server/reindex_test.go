@@ -2,12 +2,14 @@ package server
 
 import (
 	"context"
+	"net/http"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/server/signin"
 )
 
 // rereadingCharts commits new results in a reindex.
@@ -56,5 +58,31 @@ func TestReindexNamesWhatLosesItsMetric(t *testing.T) {
 		if diff := cmp.Diff(want, got); diff != "" {
 			t.Errorf("(-want +got):\n%s", diff)
 		}
+	}
+}
+
+func TestAFormerGoalIsReportedOnlyIfTheRaiseLeavesIt(t *testing.T) {
+	l := newLab(t)
+	l.setState(fsm.New())
+	l.apply(&fsm.Found{Version: fsm.Floor, Cluster: "c1", Name: "vision", Node: fsm.Node{ID: nodeA, Name: "gpu1", CPUSlots: 4}})
+	l.apply(&fsm.Grant{Access: fsm.Access{ID: "id-ana", Kind: fsm.AccessUser, User: "ana", Role: fsm.Member, Secret: signin.SecretOf(tokenAna)}})
+	l.restart(func(*Options) {})
+	for project, names := range map[string][]string{"clear": {"G_loss"}, "ambiguous": {"G_loss", "box_loss"}} {
+		l.apply(&fsm.SetProject{Name: project, Metric: new("loss.1"), Goal: new(fsm.Min)})
+		for _, name := range names {
+			id := l.submit("ana", fsm.Spec{Project: project, Command: []string{"train"}})
+			results := &fsm.Results{Metrics: []fsm.Metric{{Name: name, Former: []string{"loss.1"}}}}
+			l.apply(&fsm.Finish{Token: l.start(id), Node: nodeA, Class: fsm.ClassCompleted, Results: results})
+		}
+	}
+	isReported := func(project string) bool {
+		return len(decoded[api.Project](t, l.want(http.StatusOK, "GET", "/api/projects/"+project, tokenAna, "")).Warnings) > 0
+	}
+	if isReported("clear") {
+		t.Error("there is a warning about a goal that the raise will migrate")
+	}
+	l.apply(&fsm.Raise{Version: fsm.Version20})
+	if isReported("clear") || !isReported("ambiguous") {
+		t.Errorf("after the raise, warnings for the clear goal: %v, for the ambiguous one: %v", isReported("clear"), isReported("ambiguous"))
 	}
 }

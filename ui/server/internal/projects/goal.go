@@ -16,12 +16,15 @@ const maxNearest = 5
 
 // goalWarnings returns a warning if a project's goal is set but none of its runs has that metric,
 // or if it is a former name that could not be migrated.
-func goalWarnings(p *api.Project, runs []*fsm.Experiment) []api.Problem {
+func goalWarnings(v fsm.View, p *api.Project, runs []*fsm.Experiment) []api.Problem {
 	if p.Metric == "" || p.Rereading > 0 || p.Counts[fsm.Pending] == p.Experiments {
 		return nil
 	}
 	for _, e := range runs {
 		if m := e.Results.Renamed(p.Metric); m != nil && metricname.Match(p.Metric, e.Results.Names()) != m.Name {
+			if v.Version() < fsm.Version20 { // the raise has yet to migrate it
+				return nil
+			}
 			why := message.New("rules.former_goal", "project", p.Name, "metric", p.Metric, "name", m.Name)
 			return []api.Problem{api.NewProblem("", why, message.New("rules.reindex_and_set", "project", p.Name, "name", m.Name, "goal", p.Goal))}
 		}

@@ -221,7 +221,7 @@ func projects(view fsm.View, only, user string, now time.Time) []api.Project {
 		}
 		p.Users = api.NonNil(slices.Sorted(maps.Keys(p.users)))
 		p.rank()
-		p.Warnings = goalWarnings(&p.Project, p.experiments)
+		p.Warnings = goalWarnings(view, &p.Project, p.experiments)
 		out = append(out, p.Project)
 	}
 	slices.SortFunc(out, func(a, b api.Project) int { return cmp.Or(b.LastAt.Compare(a.LastAt), strings.Compare(a.Name, b.Name)) })
