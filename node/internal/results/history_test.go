@@ -80,9 +80,11 @@ type machine struct {
 
 var simulationStart = time.Date(2025, 3, 1, 0, 0, 0, 0, time.UTC)
 
-func newMachine(t *testing.T) *machine {
+func newMachine(t *testing.T) *machine { return newMachineAt(t, fsm.Newest) }
+
+func newMachineAt(t *testing.T, version int) *machine {
 	m := &machine{Replica: fixture.EmptyReplica(t), t: t, now: simulationStart, dirs: runDirs{root: t.TempDir(), failing: map[int]error{}}}
-	m.commit(&fsm.Found{Version: fsm.Newest, Cluster: "c", Name: "lab", Node: fixture.Machine(fixture.NodeA, "a")})
+	m.commit(&fsm.Found{Version: version, Cluster: "c", Name: "lab", Node: fixture.Machine(fixture.NodeA, "a")})
 	m.gate = runaccess.New(m.dirs, m.View, nil)
 	m.charts = &Charts{
 		Self: fixture.NodeA, Member: replicaMember{state: m.State}, Files: m.gate.Shared(), RunsDir: m.dirs.root, CacheDir: t.TempDir(), Logger: fixture.Quiet(),

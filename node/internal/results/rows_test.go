@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/internal/fixture"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/curves"
 )
@@ -134,5 +135,23 @@ func TestPagesOfValues(t *testing.T) {
 	}
 	if !slices.Equal(got, []api.Number{1, 2, 3, 4, 5}) {
 		t.Errorf("got %v", got)
+	}
+}
+
+func TestAFormerNameLastsUntilTheRaise(t *testing.T) {
+	m := newMachineAt(t, fsm.Floor)
+	a := m.start(m.submit(), nil)
+	m.write(a, "a.csv", "step,G_loss\n1,5\n2,3\n3,4\n")
+	stored := fsm.Results{Metrics: []fsm.Metric{{Name: "G_loss", Former: []string{"loss.1"}}}}
+	m.commit(&fsm.Measure{Node: fixture.NodeA, Runs: []fsm.Measured{{Token: a.Token, Results: stored}}})
+
+	if got := m.charts.Final(t.Context(), a.Token, fsm.ClassCompleted).Renamed("loss.1"); got == nil || got.Name != "G_loss" {
+		t.Errorf("in the new results, loss.1 stands for %+v, want G_loss", got)
+	}
+	// This is the row by which :best selects a checkpoint.
+	goal := curves.GoalOf(m.View().Experiment(a.Experiment), "loss.1", fsm.Min)
+	row, _, err := curves.ComputeRow(t.Context(), m.charts, curves.Everything(a), goal)
+	if err != nil || row == nil || row.Step != 2 {
+		t.Errorf("the row of loss.1 is %+v, %v, want step 2", row, err)
 	}
 }
