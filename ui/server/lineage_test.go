@@ -87,7 +87,7 @@ func TestNothingOutlivesTheTokenThatCreatedIt(t *testing.T) {
 		}
 	}
 	if me := decoded[api.Me](t, l.ask("GET", "/api/me", colleague.Token, "")); me.User != "lee" || me.Expires != nil {
-		t.Errorf("a token created for somebody else: %+v, want lee for ever", me)
+		t.Errorf("a token created for somebody else: %+v, want lee, without an expiry", me)
 	}
 }
 

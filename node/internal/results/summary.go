@@ -55,8 +55,8 @@ func addFormerName(r *fsm.Results, current, former string) {
 	}
 }
 
-// keepFormerNames gives r the former names that the stored results of its run have, which the raise
-// to fsm.Version20 needs. Either may be nil.
+// keepFormerNames copies the former names of a run's stored results to r, because the raise to
+// fsm.Version20 needs them. Either may be nil.
 func keepFormerNames(r, stored *fsm.Results) {
 	for i, name := range stored.Names() {
 		for _, former := range stored.Metrics[i].Former {

@@ -103,7 +103,7 @@ func New(env *cli.Env) *cobra.Command {
 	return root
 }
 
-// equip gives the commands below parent their suggestions, flag groups and completion. data is the
+// equip adds suggestions, flag groups and completion to the commands below parent. data is the
 // visible form of the global flag --data.
 func equip(env *cli.Env, parent *cobra.Command, data pflag.Flag) {
 	for _, c := range parent.Commands() {
