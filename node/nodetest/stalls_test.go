@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
@@ -22,6 +23,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
 
+	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/fsm"
@@ -150,6 +152,35 @@ func (l *stallLab) stalledAfterSteps(id uint64) *api.Stall {
 	l.t.Helper()
 	l.progress(id, "has done its steps", func(p api.Progress) bool { return p.Epoch == 15 })
 	return l.stalled(id)
+}
+
+// recordsDir returns the directory of an attempt's records.
+func (l *stallLab) recordsDir(a *fsm.Attempt) string {
+	on := l.Nodes[slices.IndexFunc(l.Nodes, func(m *nodetest.Node) bool { return m.ID() == a.Node })]
+	return filepath.Join(on.DataDir(), "attempts", a.Token.String())
+}
+
+// stallRecord is a part of what the watcher stores about an attempt.
+type stallRecord struct {
+	Detector struct{ Quiet, Longest time.Duration }
+	Reported bool
+}
+
+// watched returns the record of an experiment's first attempt, which is zero until it is stored.
+func (l *stallLab) watched(id uint64) (r stallRecord) {
+	l.t.Helper()
+	attempts := l.attempts(id)
+	if len(attempts) == 0 {
+		return r
+	}
+	data, err := os.ReadFile(filepath.Join(l.recordsDir(attempts[0]), executor.StallFile))
+	if err == nil {
+		err = json.Unmarshal(data, &r)
+	}
+	if err != nil && !os.IsNotExist(err) {
+		l.t.Fatal(err)
+	}
+	return r
 }
 
 func (l *stallLab) notifications(id uint64) int {
@@ -367,21 +398,22 @@ func TestQuietRunsRaiseNoAlarm(t *testing.T) {
 	t.Parallel()
 	l := newStallLab(t, 2)
 	const mark = `touch "$LAB/quiet-$CVLAB_EXPERIMENT"; `
+	validates := l.submit("echo start; await validated; steps; "+mark+"await never", api.AddRequest{})
 	ids := map[string]uint64{
-		// A young run may be silent for 6 s. After such a pause, 2 s are no stall.
-		"validation seen before": l.submit("echo start; sleep 3; steps; "+mark+"await never", api.AddRequest{}),
 		"writes its own files":   l.submit("steps; "+mark+"await never 'echo 1 >> features'", api.AddRequest{}),
 		"writes files elsewhere": l.submit("steps; "+mark+`await never 'printf %099999d 1 > "$LAB/features"'`, api.AddRequest{}),
 		"interactive":            l.submit("steps; "+mark+"await never", api.AddRequest{Interactive: true}),
 		"frozen":                 l.submit("steps; "+mark+"await never 'echo step'", api.AddRequest{}),
 		"only rank 1 prints":     l.submit("steps; "+mark+`await never '[ $NODE_RANK = 0 ] || echo step'`, api.AddRequest{GPUs: new(1), Nodes: 2}),
 	}
-	for _, id := range ids {
+	// A busy machine observes only a part of a pause, so the validation lasts until it has seen 2 s.
+	const validation = 2 * time.Second
+	until(t, "the validation", func(context.Context) bool { return l.watched(validates).Detector.Quiet >= validation })
+	l.write("validated", "")
+	for _, id := range append(slices.Collect(maps.Values(ids)), validates) {
 		waitFile(t, filepath.Join(l.dir, fmt.Sprint("quiet-", id)))
 	}
-	frozen := l.attempts(ids["frozen"])[0]
-	on := l.Nodes[slices.IndexFunc(l.Nodes, func(m *nodetest.Node) bool { return m.ID() == frozen.Node })]
-	dir := filepath.Join(on.DataDir(), "attempts", frozen.Token.String())
+	dir := l.recordsDir(l.attempts(ids["frozen"])[0])
 	rec, err := supervisor.ReadRecord(dir)
 	if err == nil {
 		_, err = supervisor.Ask(t.Context(), dir, rec.Nonce, supervisor.Request{Op: supervisor.OpFreeze, Why: "test"})
@@ -398,10 +430,13 @@ func TestQuietRunsRaiseNoAlarm(t *testing.T) {
 	for name, id := range ids {
 		a := l.attempts(id)[0]
 		e := l.Nodes[0].View().Experiment(id)
-		// On a slow machine the control may take five times as long as the validation.
-		late := name == "validation seen before" && a.StallReported > fsm.Duration(15*time.Second)
-		if (a.StallReported != 0 && !late) || e.Status != fsm.Running {
+		if a.StallReported != 0 || e.Status != fsm.Running {
 			t.Errorf("%s: %s, reported as stalled after %s", name, e.Status, time.Duration(a.StallReported))
 		}
+	}
+	// On a slow machine the control may take five times as long as the validation.
+	until(t, "the record of the validation", func(context.Context) bool { return l.watched(validates).Detector.Longest >= validation })
+	if r := l.watched(validates); r.Reported && r.Detector.Quiet < 5*validation {
+		t.Errorf("after a validation of %s, a silence of %s was reported as a stall", r.Detector.Longest, r.Detector.Quiet)
 	}
 }
