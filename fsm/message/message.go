@@ -52,7 +52,7 @@ func argument(v any) any {
 			words[i] = argument(w)
 		}
 		return words
-	case Message, []Message:
+	case Message, []Message, json.RawMessage:
 		return v
 	case error:
 		return Of(v)
