@@ -18,7 +18,7 @@ setup_full_run() {
 		ip:iproute2 nft:nftables                # hosts in network namespaces
 		mkfs.ext4:e2fsprogs fsfreeze:util-linux # disks that hang
 		systemd-analyze:systemd                 # the unit file
-		chromium:chromium npm:npm               # the web UI and its types
+		chromium:chromium                       # the web UI
 		firefox-esr:firefox-esr                 # its main flows in a second browser
 		chromium-headless-shell:chromium-headless-shell
 		ssh:openssh-client rsync:rsync          # access to runs

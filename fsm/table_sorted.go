@@ -3,7 +3,7 @@ package fsm
 import (
 	"iter"
 
-	"github.com/tidwall/btree"
+	"github.com/tidwall/btree/v2"
 )
 
 // sorted is a map in the order of its keys. Copying it is free, and copies are independent as long
@@ -38,9 +38,6 @@ type entry[K, V any] struct {
 // edit is one round of changes. Once a copy of the map is handed out, changes need a new one.
 type edit struct{ _ byte } // not empty: each has an address of its own
 
-// pageDegree is half of how many entries a page of the tree has room for.
-const pageDegree = 16
-
 // Each type of entry needs its own instantiation of the B-tree, which takes most of a second to
 // compile. The constructors below trade the speed of a map against that.
 
@@ -48,7 +45,7 @@ const pageDegree = 16
 // with all maps of the same key type.
 func newSorted[K, V any](order func(a, b K) int) sorted[K, V] {
 	l := &layout[K, V, K, any]{
-		less:   func(a, b entry[K, any]) bool { return order(a.key, b.key) < 0 },
+		order:  func(a, b entry[K, any]) int { return order(a.key, b.key) },
 		pack:   func(k K, v V) entry[K, any] { return entry[K, any]{k, v} },
 		unpack: unboxed[V],
 		visit: func(yield func(K, V) bool) func(entry[K, any]) bool {
@@ -63,7 +60,7 @@ func newSorted[K, V any](order func(a, b K) int) sorted[K, V] {
 // for each experiment.
 func newBoxedSorted[K, V any](order func(a, b K) int) sorted[K, V] {
 	l := &layout[K, V, any, any]{
-		less:   func(a, b entry[any, any]) bool { return order(a.key.(K), b.key.(K)) < 0 },
+		order:  func(a, b entry[any, any]) int { return order(a.key.(K), b.key.(K)) },
 		pack:   func(k K, v V) entry[any, any] { return entry[any, any]{k, v} },
 		unpack: unboxed[V],
 		visit: func(yield func(K, V) bool) func(entry[any, any]) bool {
@@ -77,7 +74,7 @@ func newBoxedSorted[K, V any](order func(a, b K) int) sorted[K, V] {
 // scheduler pass scans.
 func newInlineSorted[K, V any](order func(a, b K) int) sorted[K, V] {
 	l := &layout[K, V, K, V]{
-		less:   func(a, b entry[K, V]) bool { return order(a.key, b.key) < 0 },
+		order:  func(a, b entry[K, V]) int { return order(a.key, b.key) },
 		pack:   func(k K, v V) entry[K, V] { return entry[K, V]{k, v} },
 		unpack: func(v V) V { return v },
 		visit: func(yield func(K, V) bool) func(entry[K, V]) bool {
@@ -95,41 +92,38 @@ func unboxed[V any](stored any) V {
 
 // layout converts between a map's keys and values and the types SK and SV that its B-tree stores.
 type layout[K, V, SK, SV any] struct {
-	less   func(a, b entry[SK, SV]) bool
+	order  func(a, b entry[SK, SV]) int
 	pack   func(K, V) entry[SK, SV]
 	unpack func(SV) V
 	visit  func(yield func(K, V) bool) func(entry[SK, SV]) bool
 }
 
 func (l *layout[K, V, SK, SV]) newMap() sorted[K, V] {
-	tree := btree.NewBTreeGOptions(l.less, btree.Options{NoLocks: true, Degree: pageDegree})
+	tree := btree.NewTableOptions(btree.TableOptions[entry[SK, SV]]{Compare: l.order})
 	return sorted[K, V]{l.bind(tree, nil)}
 }
 
-func (l *layout[K, V, SK, SV]) bind(tree *btree.BTreeG[entry[SK, SV]], owner *edit) *sortedTree[K, V] {
+func (l *layout[K, V, SK, SV]) bind(tree *btree.Table[entry[SK, SV]], owner *edit) *sortedTree[K, V] {
 	var none V
 	return &sortedTree[K, V]{
-		get: func(k K) V {
-			found, _ := tree.Get(l.pack(k, none))
-			return l.unpack(found.value)
-		},
+		get: func(k K) V { return l.unpack(tree.Get(l.pack(k, none)).value) },
 		first: func() V {
-			found, _ := tree.Min()
+			found, _ := tree.Front()
 			return l.unpack(found.value)
 		},
 		all: func() iter.Seq2[K, V] {
-			return func(yield func(K, V) bool) { tree.Scan(l.visit(yield)) }
+			return func(yield func(K, V) bool) { tree.All()(l.visit(yield)) }
 		},
 		from: func(k K) iter.Seq2[K, V] {
-			return func(yield func(K, V) bool) { tree.Ascend(l.pack(k, none), l.visit(yield)) }
+			return func(yield func(K, V) bool) { tree.Ascend(l.pack(k, none))(l.visit(yield)) }
 		},
 		down: func(k K) iter.Seq2[K, V] {
-			return func(yield func(K, V) bool) { tree.Descend(l.pack(k, none), l.visit(yield)) }
+			return func(yield func(K, V) bool) { tree.Descend(l.pack(k, none))(l.visit(yield)) }
 		},
 		owner:  owner,
 		store:  func(k K, v V) { tree.Set(l.pack(k, v)) },
 		delete: func(k K) { tree.Delete(l.pack(k, none)) },
-		clone:  func(owner *edit) *sortedTree[K, V] { return l.bind(tree.Copy(), owner) },
+		clone:  func(owner *edit) *sortedTree[K, V] { return l.bind(tree.Clone(), owner) },
 	}
 }
 

@@ -24,7 +24,7 @@ jobs:
     container:
       # The scripts install Debian packages. The fault tests create network namespaces and mount
       # disks, and --init reaps the processes that they orphan.
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged --init --shm-size=2g
     steps:
       - uses: actions/checkout@v5

@@ -20,7 +20,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     container:
-      image: golang:1.26-bookworm # see ci.yml
+      image: golang:1.27-bookworm # see ci.yml
       options: --privileged --init --shm-size=2g
     steps:
       - uses: actions/checkout@v5

@@ -17,7 +17,7 @@ jobs:
     needs: ci
     runs-on: ubuntu-24.04
     timeout-minutes: 45
-    container: golang:1.26-bookworm
+    container: golang:1.27-bookworm
     permissions:
       contents: write
     steps:

@@ -43,6 +43,14 @@ func TestUsualMistakesHaveCodes(t *testing.T) {
 	}
 }
 
+// PyYAML accepts a comment without a space before it, and stored configs may have one.
+func TestCommentDirectlyAfterAValue(t *testing.T) {
+	made, err := parse("lr: [0.1, 0.2]# tried\ncvlab: {command: 'train {lr}'}# short\n", spec.Request{})
+	if err != nil || made.Count != 2 {
+		t.Errorf("got %+v, %v, want 2 runs", made, err)
+	}
+}
+
 func TestProblemsAreReadInKorean(t *testing.T) {
 	for text, want := range map[string][2]string{
 		"device: [0, 1]\ncvlab: {gpus: 3}": {"GPU 3개를 요청했지만 device는 GPU 2개를 요청함", "둘 중 하나를 지우세요"},

@@ -3,13 +3,11 @@ package docs
 import (
 	"bytes"
 
-	"github.com/yuin/goldmark"
-	"github.com/yuin/goldmark/ast"
-	"github.com/yuin/goldmark/extension"
-	"github.com/yuin/goldmark/parser"
-	"github.com/yuin/goldmark/renderer"
-	"github.com/yuin/goldmark/text"
-	"github.com/yuin/goldmark/util"
+	"github.com/yuin/goldmark/v2/ast"
+	"github.com/yuin/goldmark/v2/extension"
+	"github.com/yuin/goldmark/v2/parser"
+	"github.com/yuin/goldmark/v2/text"
+	"github.com/yuin/goldmark/v2/util"
 )
 
 // The parsing budget of a text, in steps. Reading one byte costs one step.
@@ -20,7 +18,7 @@ const (
 	callSteps    = 32 // to allocate a node, or to offer a line to a block parser
 )
 
-// budget keeps parsing linear in the length of a text. Many of goldmark's parsers search ahead or
+// budget keeps parsing linear in the length of a text. Some of goldmark's parsers search ahead or
 // back, and fail without consuming anything, which is quadratic if it happens often. Each such
 // search is charged, and the parsers do nothing once the budget is exhausted.
 type budget struct {
@@ -28,10 +26,8 @@ type budget struct {
 	offset int // text offset of the charge that exhausted it
 
 	// The state of the block whose inline elements are being parsed.
-	block      ast.Node
-	brackets   []int               // offsets of the open brackets
-	delimiters []*parser.Delimiter // possibly still unmatched
-	inert      int                 // delimiters that can neither open nor close
+	block    ast.Node
+	brackets []int // offsets of the open brackets
 }
 
 func newBudget(size int) *budget { return &budget{left: baseSteps + stepsPerByte*size} }
@@ -47,23 +43,35 @@ func (b *budget) charge(steps, offset int) bool {
 	return !b.exhausted()
 }
 
-// Extend implements goldmark.Extender. It installs a metered parser for CommonMark with
-// strikethrough, bare links and task lists, so it must be the first extension.
-func (b *budget) Extend(m goldmark.Markdown) {
-	blocks := parser.DefaultBlockParsers()
-	for i := range blocks {
-		blocks[i].Value = meteredBlock{blocks[i].Value.(parser.BlockParser), b}
+// parser returns a parser for GitHub's Markdown that charges b. It lists CommonMark's parsers with
+// their default priorities, because goldmark has no other way to wrap them.
+func (b *budget) parser() parser.Parser {
+	block := func(p parser.BlockParser, priority int) parser.Option {
+		return parser.WithBlockParsers(util.Prioritized[parser.BlockParser](meteredBlock{p, b}, priority))
 	}
-	inlines := append(parser.DefaultInlineParsers(), util.Prioritized(extension.NewTaskCheckBoxParser(), 0),
-		util.Prioritized(extension.NewStrikethroughParser(), 500))
-	for i := range inlines {
-		inlines[i].Value = meteredInline{inlines[i].Value.(parser.InlineParser), b, b.markupCost}
+	inline := func(p parser.InlineParser, priority int) parser.Option {
+		return parser.WithInlineParsers(util.Prioritized[parser.InlineParser](meteredInline{p, b}, priority))
 	}
-	inlines = append(inlines, util.Prioritized(meteredInline{extension.NewLinkifyParser(), b, wordCost}, 999))
-	m.SetParser(parser.NewParser(parser.WithBlockParsers(blocks...), parser.WithInlineParsers(inlines...),
-		parser.WithParagraphTransformers(util.Prioritized(meteredDefinitions{b}, 100))))
-	m.Renderer().AddOptions(renderer.WithNodeRenderers(util.Prioritized(extension.NewStrikethroughHTMLRenderer(), 500),
-		util.Prioritized(extension.NewTaskCheckBoxHTMLRenderer(), 500)))
+	return parser.New(
+		parser.WithDefaultParsers(false),
+		block(parser.NewSetextHeadingParser(), 100),
+		block(parser.NewThematicBreakParser(), 200),
+		block(parser.NewListParser(), 300),
+		block(parser.NewListItemParser(), 400),
+		block(parser.NewCodeBlockParser(), 500),
+		block(parser.NewATXHeadingParser(), 600),
+		block(parser.NewFencedCodeBlockParser(), 700),
+		block(parser.NewBlockquoteParser(), 800),
+		block(parser.NewHTMLBlockParser(), 900),
+		block(parser.NewParagraphParser(), 1000),
+		inline(parser.NewCodeSpanParser(), 100),
+		inline(parser.NewLinkParser(), 200),
+		inline(parser.NewAutoLinkParser(), 300),
+		inline(parser.NewRawHTMLParser(), 400),
+		inline(parser.NewEmphasisParser(), 500),
+		parser.WithParagraphTransformers(util.Prioritized[parser.ParagraphTransformer](meteredDefinitions{b}, 100)),
+		parser.WithExtensions(extension.NewGFMParser()),
+	)
 }
 
 // meteredBlock charges for each line that a block parser reads. Every nesting level reads the line
@@ -100,35 +108,34 @@ type meteredDefinitions struct{ budget *budget }
 
 // Transform implements parser.ParagraphTransformer.
 func (p meteredDefinitions) Transform(n *ast.Paragraph, r text.Reader, pc parser.Context) {
-	lines := n.Lines()
-	if lines.Len() == 0 {
+	lines := n.Source()
+	if len(lines) == 0 {
 		return
 	}
-	start := lines.At(0).Start
-	source := bytes.TrimSpace(r.Source()[start:lines.At(lines.Len()-1).Stop])
+	start := lines[0].Start
+	source := bytes.TrimSpace(r.Source()[start:lines[len(lines)-1].Stop])
 	definitions := 0
 	if bytes.HasPrefix(source, []byte("[")) {
 		definitions = bytes.Count(source, []byte("]:"))
 	}
-	if p.budget.charge(definitions*lines.Len(), start) {
+	if p.budget.charge(definitions*len(lines), start) {
 		parser.LinkReferenceParagraphTransformer.Transform(n, r, pc)
 	}
 }
 
 // attempt is one call of an inline parser.
 type attempt struct {
-	parent        ast.Node
-	line          []byte // starting at the trigger
-	offset        int
-	linesLeft     int
-	lastDelimiter *parser.Delimiter // before the call
-	result        ast.Node          // nil if the parser failed
+	parent    ast.BlockNode
+	line      []byte // starting at the trigger
+	offset    int
+	linesLeft int
+	result    ast.Node // nil if the parser failed
 }
 
 // rest returns the cost of reading to the end of the block.
 func (a attempt) rest() int {
-	lines := a.parent.Lines()
-	return lines.At(lines.Len()-1).Stop - a.offset + callSteps*a.linesLeft
+	lines := a.parent.Source()
+	return lines[len(lines)-1].Stop - a.offset + callSteps*a.linesLeft
 }
 
 // meteredInline charges after each call. A single call takes linear time, so the budget is exceeded
@@ -136,7 +143,6 @@ func (a attempt) rest() int {
 type meteredInline struct {
 	parser.InlineParser
 	budget *budget
-	cost   func(attempt) int
 }
 
 // Parse implements parser.InlineParser.
@@ -146,9 +152,10 @@ func (p meteredInline) Parse(parent ast.Node, r text.Reader, pc parser.Context) 
 	}
 	number, _ := r.Position()
 	line, at := r.PeekLine()
-	a := attempt{parent: parent, line: line, offset: at.Start, linesLeft: parent.Lines().Len() - number, lastDelimiter: pc.LastDelimiter()}
+	block := parent.(ast.BlockNode)
+	a := attempt{parent: block, line: line, offset: at.Start, linesLeft: len(block.Source()) - number}
 	a.result = p.InlineParser.Parse(parent, r, pc)
-	p.budget.charge(p.cost(a), at.Start)
+	p.budget.charge(p.budget.markupCost(a, r.Source()), at.Start)
 	return a.result
 }
 
@@ -159,22 +166,11 @@ func (p meteredInline) CloseBlock(parent ast.Node, r text.Reader, pc parser.Cont
 	}
 }
 
-// wordCost returns the cost of searching a word for a bare link or an email address.
-func wordCost(a attempt) int {
-	n := 1
-	for n < len(a.line) && a.line[n] > ' ' && a.line[n] < 0x80 {
-		n++
-	}
-	return 2 * n
-}
-
 // markupCost returns an upper bound on the input that a call read without consuming it.
-func (b *budget) markupCost(a attempt) int {
+func (b *budget) markupCost(a attempt, source []byte) int {
 	if b.block != a.parent {
 		b.block = a.parent
 		b.brackets = b.brackets[:0]
-		b.delimiters = b.delimiters[:0]
-		b.inert = 0
 	}
 	switch a.line[0] {
 	case '`':
@@ -190,12 +186,7 @@ func (b *budget) markupCost(a attempt) int {
 			b.brackets = append(b.brackets, a.offset)
 		}
 	case ']':
-		return b.linkCost(a)
-	case '*', '_', '~':
-		if d, ok := a.result.(*parser.Delimiter); ok {
-			return b.delimiterCost(d)
-		}
-		return len(a.line) - len(bytes.TrimLeft(a.line, string(a.line[:1])))
+		return b.linkCost(a, source)
 	}
 	return 0
 }
@@ -211,7 +202,7 @@ func tagCost(a attempt) int {
 }
 
 // linkCost returns the cost of a closing bracket.
-func (b *budget) linkCost(a attempt) int {
+func (b *budget) linkCost(a attempt, source []byte) int {
 	if len(b.brackets) == 0 {
 		return 0
 	}
@@ -222,43 +213,18 @@ func (b *budget) linkCost(a attempt) int {
 	var title []byte
 	switch link := a.result.(type) {
 	case *ast.Link:
-		title = link.Title
+		title = link.Title.Bytes(source)
 		inline = inline && link.Reference == nil
 	case *ast.Image:
-		title = link.Title
+		title = link.Title.Bytes(source)
 		inline = inline && link.Reference == nil
 	}
 	switch {
 	case len(a.line) > 1 && a.line[1] == '(' && (a.result == nil || !inline):
 		// No destination was found.
 		steps += a.rest()
-	case !inline || title != nil: // labels and titles are looked up from the block's last line
+	case !inline || len(title) > 0: // labels and titles are looked up from the block's last line
 		steps += a.linesLeft * (1 + bytes.Count(title, []byte("\n")))
 	}
-	if a.result != nil && a.lastDelimiter != nil && a.lastDelimiter.Segment.Start > opener {
-		// Emphasis in a label is resolved now.
-		steps += nodeSteps * (a.parent.ChildCount() + len(b.delimiters))
-	}
 	return steps
-}
-
-// delimiterCost returns the cost of matching an emphasis delimiter at the end of its block. A
-// closer that does not match the preceding opener may be compared with all earlier ones.
-func (b *budget) delimiterCost(d *parser.Delimiter) int {
-	n := len(b.delimiters)
-	if n > 0 && d.CanClose {
-		if last := b.delimiters[n-1]; !last.CanClose && last.CanOpen && last.Char == d.Char && last.Length == d.Length && last.CalcComsumption(d) > 0 {
-			b.delimiters = b.delimiters[:n-1]
-			return 0
-		}
-	}
-	if !d.CanOpen && !d.CanClose { // as in snake_case; it stays in the parser's list
-		b.inert++
-		return 0
-	}
-	b.delimiters = append(b.delimiters, d)
-	if d.CanClose {
-		return nodeSteps * (n + b.inert)
-	}
-	return 0
 }

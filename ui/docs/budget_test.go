@@ -7,7 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/yuin/goldmark/extension"
+	"github.com/yuin/goldmark/v2/extension"
+	"github.com/yuin/goldmark/v2/parser"
 
 	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
@@ -31,20 +32,13 @@ func costlyTexts(size int) map[string]string {
 		"destinations":          fill("[a](", size),
 		"angle destinations":    fill("[a](<b ", size),
 		"labels in many lines":  fill("[a]\n", size),
-		"titles in many lines":  fill("[a](b 'c')\n", size),
 		"long labels":           fill("[", 900) + fill("`a` ", size) + fill("]", 900),
 		"nested images":         fill("![", size/4) + fill("](a)", size/2),
-		"emphasis in labels":    fill("[*a*](b) ", size),
-		"mismatched emphasis":   fill("*a_ ", size),
-		"multiples of three":    "a**b" + fill("c* ", size),
-		"tildes":                "a" + fill("~", size),
 		"backticks that grow":   ticks.String(),
 		"escaped backticks":     fill("\\`` ", size),
 		"comments":              "a" + fill("<!--", size),
 		"instructions":          "a" + fill("<?", size),
 		"CDATA":                 "a" + fill("<![CDATA[", size),
-		"e-mail addresses":      fill("a_", size),
-		"bare links":            fill("www._", size),
 		"definitions":           fill("[a]: b\n", size),
 		"quotes":                fill(">", size),
 		"lists on a line":       fill("1) ", size),
@@ -72,6 +66,14 @@ func ordinaryTexts(size int) map[string]string {
 		"references":        fill("[a]: https://lab.example\n\nsee [a]\n\n", size),
 		"one long word":     fill("a", size),
 		"unclosed emphasis": fill("*a ", size/4),
+		// goldmark itself reads these in linear time.
+		"titles in many lines": fill("[a](b 'c')\n", size),
+		"emphasis in labels":   fill("[*a*](b) ", size),
+		"mismatched emphasis":  fill("*a_ ", size),
+		"multiples of three":   "a**b" + fill("c* ", size),
+		"tildes":               "a" + fill("~", size),
+		"e-mail addresses":     fill("a_", size),
+		"bare links":           fill("www._", size),
 	}
 }
 
@@ -104,12 +106,21 @@ func TestBudgetDoesNotChangeTheResult(t *testing.T) {
 		for name, source := range texts {
 			var got, want bytes.Buffer
 			work := newBudget(reportSize)
-			err := errors.Join(markdown(work).Convert([]byte(source), &got),
-				markdown(extension.Strikethrough, extension.Linkify, extension.TaskList).Convert([]byte(source), &want))
+			unmetered := parser.New(parser.WithExtensions(extension.NewGFMParser()))
+			err := errors.Join(newRenderer().RenderStringSource(&got, source, work.parser().ParseStringSource(source)),
+				newRenderer().RenderStringSource(&want, source, unmetered.ParseStringSource(source)))
 			if err != nil || work.exhausted() || got.String() != want.String() {
 				t.Errorf("%s: %v, %d steps left\ngot  %.300s\nwant %.300s", name, err, work.left, &got, &want)
 			}
 		}
+	}
+}
+
+func TestHTMLStaysWholeAsText(t *testing.T) {
+	const source = "<!-- first\n\nlast -->\n"
+	doc, err := ReadUserText(source, noBlocks)
+	if err != nil || len(doc.Body) != 1 || doc.Body[0].Text != source {
+		t.Errorf("got %+v, %v, want the text %q", doc.Body, err, source)
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/yuin/goldmark/ast"
+	"github.com/yuin/goldmark/v2/ast"
 
 	"github.com/deveronica/cvlab/fsm/message"
 )
@@ -108,7 +108,7 @@ func TestEveryPageHasATitle(t *testing.T) {
 // Every link names an existing file and heading, so that it also works on GitHub.
 func TestLinksLeadSomewhere(t *testing.T) {
 	for _, file := range pageFiles(t) {
-		for _, address := range links(parse(readPage(t, file))) {
+		for _, address := range links(readPage(t, file)) {
 			if problem := broken(t, file, address); problem != "" {
 				t.Errorf("%s links to %s: %s", file, address, problem)
 			}
@@ -116,18 +116,18 @@ func TestLinksLeadSomewhere(t *testing.T) {
 	}
 }
 
-func links(doc ast.Node) []string {
+func links(source string) []string {
 	var all []string
 	// The callback never returns an error.
-	_ = ast.Walk(doc, func(n ast.Node, entering bool) (ast.WalkStatus, error) {
+	_ = ast.Walk(parse(source), func(n ast.Node, entering bool) (ast.WalkStatus, error) {
 		switch n := n.(type) {
 		case *ast.Link:
 			if entering {
-				all = append(all, string(n.Destination))
+				all = append(all, n.Destination.Value([]byte(source)))
 			}
 		case *ast.Image:
 			if entering {
-				all = append(all, string(n.Destination))
+				all = append(all, n.Destination.Value([]byte(source)))
 			}
 		}
 		return ast.WalkContinue, nil
@@ -153,7 +153,7 @@ func broken(t *testing.T, from, address string) string {
 	}
 	source := readPage(t, file)
 	var ids []string
-	for _, h := range headingsOf(parse(source), source) {
+	for _, h := range headingsOf(parse(source), []byte(source)) {
 		ids = append(ids, h.id)
 	}
 	if !slices.Contains(ids, id) {
@@ -206,7 +206,7 @@ func TestPagesHaveNoHTML(t *testing.T) {
 		source := readPage(t, file)
 		err := ast.Walk(parse(source), func(n ast.Node, _ bool) (ast.WalkStatus, error) {
 			if k := n.Kind(); k == ast.KindRawHTML || k == ast.KindHTMLBlock {
-				t.Errorf("%s has HTML in %q: write it as code", file, plain(n.Parent(), source))
+				t.Errorf("%s has HTML in %q: write it as code", file, plain(n.Parent(), []byte(source)))
 			}
 			return ast.WalkContinue, nil
 		})

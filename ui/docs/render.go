@@ -12,13 +12,12 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/yuin/goldmark"
-	"github.com/yuin/goldmark/ast"
-	"github.com/yuin/goldmark/extension"
-	"github.com/yuin/goldmark/renderer"
-	"github.com/yuin/goldmark/renderer/html"
-	"github.com/yuin/goldmark/text"
-	"github.com/yuin/goldmark/util"
+	"github.com/yuin/goldmark/v2/ast"
+	"github.com/yuin/goldmark/v2/extension"
+	"github.com/yuin/goldmark/v2/parser"
+	"github.com/yuin/goldmark/v2/renderer"
+	"github.com/yuin/goldmark/v2/renderer/html"
+	"github.com/yuin/goldmark/v2/text"
 
 	"github.com/deveronica/cvlab/fsm/message"
 )
@@ -114,12 +113,12 @@ func (o outlines) page(l message.Language, topic string) (Page, error) {
 	doc := parse(source)
 	p := Page{Topic: topic, Language: in}
 	english := o.of(message.English, topic)
-	for i, h := range headingsOf(doc, source) {
+	for i, h := range headingsOf(doc, []byte(source)) {
 		if i == 0 {
 			p.Title = h.text
 		}
 		if i < len(english) {
-			h.node.SetAttributeString("id", []byte(english[i].id)) // the same in all languages
+			setAttribute(h.node, "id", english[i].id) // the same in all languages
 		}
 	}
 	p.Body, err = o.body(in, topic, source, doc)
@@ -132,7 +131,7 @@ func (o outlines) page(l message.Language, topic string) (Page, error) {
 // body converts a document to elements via its HTML, which goldmark writes as XML.
 func (o outlines) body(l message.Language, topic, source string, doc ast.Node) ([]Node, error) {
 	var out bytes.Buffer
-	if err := markdown().Renderer().Render(&out, []byte(source), doc); err != nil {
+	if err := newRenderer().RenderStringSource(&out, source, doc); err != nil {
 		return nil, err
 	}
 	d := xml.NewDecoder(io.MultiReader(strings.NewReader("<page>"), &out, strings.NewReader("</page>")))
@@ -224,14 +223,14 @@ func (o outlines) of(l message.Language, topic string) []heading {
 	if _, known := o[file]; !known {
 		o[file] = nil
 		if source, in, err := Source(l, topic); err == nil && in == l {
-			o[file] = headingsOf(parse(source), source)
+			o[file] = headingsOf(parse(source), []byte(source))
 		}
 	}
 	return o[file]
 }
 
 // headingsOf returns the headings with the IDs that GitHub generates for them.
-func headingsOf(doc ast.Node, source string) []heading {
+func headingsOf(doc ast.Node, source []byte) []heading {
 	var all []heading
 	seen := map[string]int{}
 	for n := doc.FirstChild(); n != nil; n = n.NextSibling() {
@@ -258,44 +257,52 @@ func headingsOf(doc ast.Node, source string) []heading {
 	return all
 }
 
-func plain(n ast.Node, source string) string {
+func plain(n ast.Node, source []byte) string {
 	var b strings.Builder
 	// The callback never returns an error.
 	_ = ast.Walk(n, func(n ast.Node, entering bool) (ast.WalkStatus, error) {
-		if t, is := n.(*ast.Text); is && entering {
-			b.Write(util.UnescapePunctuations([]byte(source[t.Segment.Start:t.Segment.Stop])))
+		if !entering {
+			return ast.WalkContinue, nil
+		}
+		switch n := n.(type) {
+		case *ast.Text:
+			b.WriteString(n.Value.Value(source))
+		case *ast.CodeSpan:
+			b.WriteString(n.Value.Value(source))
 		}
 		return ast.WalkContinue, nil
 	})
 	return b.String()
 }
 
-func parse(source string) ast.Node { return markdown().Parser().Parse(text.NewReader([]byte(source))) }
-
-func markdown(more ...goldmark.Extender) goldmark.Markdown {
-	return goldmark.New(
-		goldmark.WithExtensions(append(more, extension.Table)...),
-		goldmark.WithRendererOptions(html.WithXHTML(), renderer.WithNodeRenderers(util.Prioritized(rawHTML{}, 1))),
-	)
+func setAttribute(n ast.Node, name, value string) {
+	n.SetAttribute(name, text.NewMultiLineValueFromString(value, text.IdentityDecoder))
 }
 
-// rawHTML renders HTML in Markdown as literal text.
-type rawHTML struct{}
-
-// RegisterFuncs implements renderer.NodeRenderer.
-func (rawHTML) RegisterFuncs(r renderer.NodeRendererFuncRegisterer) {
-	r.Register(ast.KindRawHTML, func(w util.BufWriter, source []byte, n ast.Node, entering bool) (ast.WalkStatus, error) {
-		return write(w, source, n.(*ast.RawHTML).Segments, entering)
-	})
-	r.Register(ast.KindHTMLBlock, func(w util.BufWriter, source []byte, n ast.Node, entering bool) (ast.WalkStatus, error) {
-		return write(w, source, n.Lines(), entering)
-	})
+func parse(source string) ast.Node {
+	return parser.New(parser.WithExtensions(extension.NewTableParser())).ParseStringSource(source)
 }
 
-func write(w util.BufWriter, source []byte, lines *text.Segments, entering bool) (ast.WalkStatus, error) {
+// newRenderer returns a renderer that writes XML.
+func newRenderer(more ...html.Option) html.Renderer {
+	return html.New(append(more,
+		html.WithXHTML(),
+		html.WithExtensions(extension.NewTableHTMLRenderer(), extension.NewStrikethroughHTMLRenderer(), extension.NewTaskListItemHTMLRenderer()),
+		html.WithNodeRenderer(ast.KindRawHTML, html.NodeRendererFunc(renderAsText)),
+		html.WithNodeRenderer(ast.KindHTMLBlock, html.NodeRendererFunc(renderAsText)),
+	)...)
+}
+
+// renderAsText renders HTML in Markdown as literal text.
+func renderAsText(_ io.Writer, source []byte, n ast.Node, entering bool, c renderer.Context) (status ast.WalkStatus, err error) {
 	if !entering {
 		return ast.WalkContinue, nil
 	}
-	_, err := w.Write(util.EscapeHTML(lines.Value(source)))
+	switch n := n.(type) {
+	case *ast.RawHTML:
+		_, err = n.Value.WriteTo(html.ContextTextWriter(c), source)
+	case *ast.HTMLBlock:
+		_, err = n.Value.WriteTo(html.ContextTextWriter(c), source)
+	}
 	return ast.WalkSkipChildren, err
 }

@@ -8,10 +8,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/yuin/goldmark/ast"
-	"github.com/yuin/goldmark/renderer"
-	"github.com/yuin/goldmark/text"
-	"github.com/yuin/goldmark/util"
+	"github.com/yuin/goldmark/v2/ast"
+	"github.com/yuin/goldmark/v2/renderer"
+	"github.com/yuin/goldmark/v2/renderer/html"
 )
 
 // Document is user-written Markdown. Its links and images have user-supplied URLs, so the caller
@@ -56,9 +55,7 @@ func ReadUserText(source string, isBlock func(language string) bool) (Document, 
 	}
 	data := []byte(source)
 	work := newBudget(len(data))
-	m := markdown(work)
-	m.Renderer().AddOptions(renderer.WithNodeRenderers(util.Prioritized(userNodes{}, 1)))
-	root := m.Parser().Parse(text.NewReader(data))
+	root := work.parser().Parse(data)
 	if work.exhausted() {
 		return Document{}, &TooComplexError{Line: 1 + bytes.Count(data[:work.offset], []byte("\n"))}
 	}
@@ -66,11 +63,12 @@ func ReadUserText(source string, isBlock func(language string) bool) (Document, 
 	if err := u.prepare(root, 0); err != nil {
 		return Document{}, err
 	}
-	for _, h := range headingsOf(root, source) {
-		h.node.SetAttributeString("id", []byte(HeadingPrefix+h.id))
+	for _, h := range headingsOf(root, data) {
+		setAttribute(h.node, "id", HeadingPrefix+h.id)
 	}
 	var out bytes.Buffer
-	if err := m.Renderer().Render(&out, data, root); err != nil {
+	r := newRenderer(html.WithNodeRenderer(ast.KindThematicBreak, html.NodeRendererFunc(renderBreak)))
+	if err := r.Render(&out, data, root); err != nil {
 		return Document{}, fmt.Errorf("render Markdown: %w", err)
 	}
 	d := xml.NewDecoder(io.MultiReader(strings.NewReader("<page>"), bytes.NewReader(bytes.Map(xmlRune, out.Bytes())), strings.NewReader("</page>")))
@@ -157,18 +155,20 @@ func (u *userText) prepare(parent ast.Node, depth int) error {
 	for n := parent.FirstChild(); n != nil; n = n.NextSibling() {
 		line := u.lineOf(n)
 		if depth == 0 || n.Kind() == ast.KindImage {
-			n.SetAttributeString("data-line", []byte(strconv.Itoa(line)))
+			setAttribute(n, "data-line", strconv.Itoa(line))
 		}
 		switch x := n.(type) {
 		case *ast.Link:
-			u.linkBytes += len(x.Destination) + len(x.Title)
+			u.linkBytes += len(x.Destination.Bytes(u.source)) + len(x.Title.Bytes(u.source))
 		case *ast.Image:
-			u.linkBytes += len(x.Destination) + len(x.Title)
-		case *ast.FencedCodeBlock:
-			if language := strings.ToLower(string(x.Language(u.source))); u.isBlock(language) {
-				n = &blockNode{index: len(u.blocks)}
-				parent.ReplaceChild(parent, x, n)
-				u.blocks = append(u.blocks, Block{Language: language, Line: line, Text: string(x.Lines().Value(u.source))})
+			u.linkBytes += len(x.Destination.Bytes(u.source)) + len(x.Title.Bytes(u.source))
+		case *ast.CodeBlock:
+			language, _ := x.Language(u.source)
+			if language = strings.ToLower(language); x.CodeBlockKind == ast.CodeBlockKindFenced && u.isBlock(language) {
+				n = ast.NewThematicBreak()
+				setAttribute(n, blockIndex, strconv.Itoa(len(u.blocks)))
+				parent.ReplaceChild(x, n)
+				u.blocks = append(u.blocks, Block{Language: language, Line: line, Text: string(x.Value.Bytes(u.source))})
 			}
 		}
 		if depth > maxDepth || u.linkBytes > maxLinkBytes {
@@ -181,24 +181,16 @@ func (u *userText) prepare(parent ast.Node, depth int) error {
 	return nil
 }
 
-// blockNode is the placeholder for a Block. It reuses the thematic break kind, because a new kind
-// would need a package variable.
-type blockNode struct {
-	ast.ThematicBreak
-	index int
-}
+// blockIndex is the attribute that makes a thematic break the placeholder of a Block. A new kind of
+// node would need a package variable.
+const blockIndex = "block"
 
-// userNodes renders the nodes that are handled differently than in the manual.
-type userNodes struct{}
-
-// RegisterFuncs implements renderer.NodeRenderer.
-func (userNodes) RegisterFuncs(r renderer.NodeRendererFuncRegisterer) {
-	r.Register(ast.KindThematicBreak, func(w util.BufWriter, _ []byte, n ast.Node, entering bool) (status ast.WalkStatus, err error) {
-		if b, is := n.(*blockNode); is && entering {
-			_, err = fmt.Fprintf(w, `<block index="%d"/>`, b.index)
-		} else if entering {
-			_, err = w.WriteString("<hr/>")
-		}
-		return ast.WalkContinue, err
-	})
+// renderBreak renders a thematic break or a placeholder.
+func renderBreak(w io.Writer, source []byte, n ast.Node, entering bool, _ renderer.Context) (status ast.WalkStatus, err error) {
+	if index, isBlock := n.Attribute(blockIndex); isBlock && entering {
+		_, err = fmt.Fprintf(w, `<block index="%s"/>`, index.Value(source))
+	} else if entering {
+		_, err = io.WriteString(w, "<hr/>")
+	}
+	return ast.WalkContinue, err
 }
