@@ -12,7 +12,7 @@ import (
 )
 
 func grouped(by, key string, s fsm.Spec) fsm.Grouped {
-	return fsm.Grouped{By: by, Key: key, Submit: fsm.Submit{Spec: s}}
+	return fsm.Grouped{By: by, Key: key, Spec: s}
 }
 
 func (l *lab) group(all ...fsm.Grouped) []fsm.Result {
@@ -80,8 +80,8 @@ func TestAGroupDoesWhatItsSubmissionsDoAlone(t *testing.T) {
 		var all []fsm.Grouped
 		var want []fsm.Result
 		for range rapid.IntRange(1, 12).Draw(t, "size") {
-			s := fsm.Grouped{By: rapid.SampledFrom([]string{"ana", "bob"}).Draw(t, "by"), Key: rapid.SampledFrom([]string{"", "k1", "k2", "k3"}).Draw(t, "key")}
-			s.Submit = *draws{t, alone.state.View()}.submit().(*fsm.Submit)
+			s := fsm.Grouped{By: rapid.SampledFrom([]string{"ana", "bob"}).Draw(t, "by"), Key: rapid.SampledFrom([]string{"", "k1", "k2", "k3"}).Draw(t, "key"),
+				Submit: *draws{t, alone.state.View()}.submit().(*fsm.Submit)}
 			all, want = append(all, s), append(want, alone.apply(fsm.Entry{By: s.By, Key: s.Key, Command: &s.Submit}))
 		}
 		butIndexes := cmp.FilterPath(func(p cmp.Path) bool { return p.Last().String() == ".Index" || p.Last().String() == ".ModifyIndex" }, cmp.Ignore())

@@ -12,7 +12,7 @@ func TestLeftFiles(t *testing.T) {
 	id := l.submit(1)[0]
 	token := l.run(id, "a", "a-0")
 	report := func(node string, paths ...string) *fsm.ReportLeft {
-		return &fsm.ReportLeft{Token: token, Left: fsm.Left{Node: node, Paths: paths}}
+		return &fsm.ReportLeft{Token: token, Node: node, Paths: paths}
 	}
 	l.ok(report("a", "/data/part"))
 	l.ok(&fsm.Finish{Token: token, Node: "a", Class: fsm.ClassCompleted})

@@ -152,7 +152,7 @@ func (v View) redactProject(p *Project) *Project {
 	if p == nil || !v.HidesProject(p.Name) {
 		return p
 	}
-	return &Project{Name: p.Name, Keeping: p.Keeping, Privacy: Privacy{Private: true, Alias: p.Alias}}
+	return &Project{Name: p.Name, Keeping: p.Keeping, Private: true, Alias: p.Alias}
 }
 
 // redactDataset returns nil for a dataset that the viewer may not use, and otherwise omits the

@@ -22,7 +22,7 @@ func TestAMachineThatCannotStopExperimentsTakesNone(t *testing.T) {
 	if !strings.Contains(unable.String(), "could not stop them safely") {
 		t.Fatalf("it says %q", unable)
 	}
-	data, err := health.Report{NodeAlerts: health.NodeAlerts{Unable: unable}}.Encode()
+	data, err := health.Report{Unable: unable}.Encode()
 	if err != nil {
 		t.Fatal(err)
 	}

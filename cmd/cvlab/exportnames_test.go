@@ -67,7 +67,7 @@ func mountShare(t *testing.T) string {
 	needs.Root(t)
 	dir := t.TempDir()
 	root := &shareNode{&fs.LoopbackNode{RootData: &fs.LoopbackRoot{Path: t.TempDir()}}}
-	_, err := fs.Mount(dir, root, &fs.Options{MountOptions: fuse.MountOptions{DirectMountStrict: true}})
+	_, err := fs.Mount(dir, root, &fs.Options{DirectMountStrict: true})
 	if err != nil {
 		needs.Missing(t, "FUSE: %v", err)
 	}

@@ -17,7 +17,7 @@ func TestAWaitingRunShowsItsCopy(t *testing.T) {
 	needs.Slow(t)
 	t.Parallel()
 	args := []string{"--sim-gpus", "1", "--transfer-rate", "1MiB"}
-	l := dataLab{privateDisks: newPrivateDisksWith(t, diskOptions{args: args}), dataScale: dataScale{large: 128 << 20, patience: time.Minute}}
+	l := dataLab{privateDisks: newPrivateDisksWith(t, diskOptions{args: args}), large: 128 << 20, patience: time.Minute}
 	source := l.machines[0]
 	target := l.machines[1]
 	other := l.machines[2]

@@ -28,7 +28,7 @@ func TestSearchFromTheCommandLine(t *testing.T) {
 	}
 	// A seed's preview shows which trial comes last.
 	var seed string
-	for _, seed = range strings.Fields("seed=1 seed=2 seed=3 seed=4 seed=5 seed=6 seed=7 seed=8") {
+	for seed = range strings.FieldsSeq("seed=1 seed=2 seed=3 seed=4 seed=5 seed=6 seed=7 seed=8") {
 		if preview := run("--dry-run", "--search", seed); strings.Contains(preview, "3  lr=1.0e-9") {
 			says(preview, "Would add 3 runs", "3 trials with random values, 1 in parallel, seed", "lr: 0.01, 0.02, 1.0e-9")
 			break

@@ -135,7 +135,7 @@ func (s *sharedMachine) squashRoot() {
 	// Without timeouts the kernel caches no names, so each path is looked up with the caller's
 	// credentials.
 	server, err := fs.Mount(s.homes, top, &fs.Options{
-		MountOptions: fuse.MountOptions{DirectMountStrict: true, AllowOther: true, Options: []string{"default_permissions"}},
+		DirectMountStrict: true, AllowOther: true, Options: []string{"default_permissions"},
 	})
 	if err != nil {
 		needs.Missing(l.t, "no FUSE file system can be mounted here: %v", err)

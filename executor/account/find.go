@@ -100,7 +100,7 @@ func entry(ctx context.Context, name string) (*Person, error) {
 	if err := errors.Join(err1, err2); err != nil {
 		return nil, fmt.Errorf("%w: getent printed %q", ErrSilent, line)
 	}
-	return &Person{Account: Account{UID: uint32(uid), GID: uint32(gid), Umask: 0o022}, Name: f[0], Home: f[5], Shell: f[6]}, nil
+	return &Person{UID: uint32(uid), GID: uint32(gid), Umask: 0o022, Name: f[0], Home: f[5], Shell: f[6]}, nil
 }
 
 // HasID returns the name of this machine's account with the given user ID, or "" if there is none.

@@ -114,7 +114,7 @@ func (o *Observer) visit(pid int) {
 		return
 	}
 	if p == nil {
-		p = &process{Stat: proc.Stat{ID: stat.ID}}
+		p = &process{ID: stat.ID}
 		o.known[pid] = p
 	}
 	if hasExecuted := p.ID == stat.ID && !p.SameImage(stat); hasExecuted {

@@ -68,7 +68,7 @@ func TestWhenWhatIsLeftIsStopped(t *testing.T) {
 func TestOneWorkerKeepsAllAlive(t *testing.T) {
 	now := time.Unix(0, 0)
 	b := newBackground(mainRun{}, nil, now)
-	tee, train := leftover{Proc: Proc{PID: 7}}, leftover{Proc: Proc{PID: 8}}
+	tee, train := leftover{PID: 7}, leftover{PID: 8}
 	for i := range uint64(100) {
 		now = now.Add(nextLook)
 		train.total = 1000 * i
@@ -94,13 +94,13 @@ func TestAStopInterruptsADetachedContainerThatIsIdleJustThen(t *testing.T) {
 }
 
 func TestWhatWasStoppedIsNamed(t *testing.T) {
-	agent := leftover{Proc: Proc{PID: 42}, name: "ssh-agent"}
+	agent := leftover{PID: 42, name: "ssh-agent"}
 	if got := idled([]leftover{agent}).String(); !strings.Contains(got, "ssh-agent (42)") {
 		t.Error(got)
 	}
 	many := make([]leftover, 200)
 	for i := range many {
-		many[i] = leftover{Proc: Proc{PID: 4194304 - i}, name: strings.Repeat("x", 40)}
+		many[i] = leftover{PID: 4194304 - i, name: strings.Repeat("x", 40)}
 	}
 	m := idled(many)
 	if len(m.Encode()) > maxMessage || !strings.Contains(m.String(), "196 more") {

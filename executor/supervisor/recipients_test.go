@@ -24,11 +24,11 @@ func household(t *testing.T, text string) (tree, map[int]string) {
 	var all []process
 	for i, line := range strings.Split(strings.TrimSpace(text), "\n") {
 		f := strings.Fields(line)
-		p := process{Stat: proc.Stat{ID: Proc{PID: i + 2, Start: 1}, Name: strings.TrimRight(f[0], "0123456789"), Parent: numbers[f[1]], Stack: uint64(i + 2)}}
+		p := process{PID: i + 2, Start: 1, Name: strings.TrimRight(f[0], "0123456789"), Parent: numbers[f[1]], Stack: uint64(i + 2)}
 		if p.Parent == 0 {
 			t.Fatalf("%q has no parent", line)
 		}
-		for _, name := range strings.Split(f[2], ",") {
+		for name := range strings.SplitSeq(f[2], ",") {
 			switch name {
 			case "-":
 			case "all":

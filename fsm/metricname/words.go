@@ -39,7 +39,7 @@ var vocabulary = func() map[string]wordKind {
 		wordDetail:  "class classes best highest max min step iter batch running small medium large aux",
 		wordMean:    "mean avg average overall all total macro micro weighted",
 	} {
-		for _, word := range strings.Fields(list) {
+		for word := range strings.FieldsSeq(list) {
 			if _, known := kinds[word]; !known {
 				kinds[word] = wordKind(kind)
 			}

@@ -139,7 +139,7 @@ func (n *need) runsToEnd(m *machine, candidates []*run) ([]*run, bool) {
 		return nil, false
 	}
 	gone := slices.Clone(candidates)
-	for i := len(gone) - 1; i >= 0; i-- {
+	for i := range slices.Backward(gone) {
 		if rest := slices.Delete(slices.Clone(gone), i, i+1); enough(rest) {
 			gone = rest
 		}

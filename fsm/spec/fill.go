@@ -131,7 +131,7 @@ type filler struct {
 }
 
 func newFiller(text string, root *yamldoc.Value, kit *kitinfo.Inventory) *filler {
-	return &filler{kitCheck: kitCheck{kit: kit, root: root, r: &report{}}, text: text}
+	return &filler{kit: kit, root: root, r: &report{}, text: text}
 }
 
 // meantForKit reports whether the config names an agent, a model or a dataset, and is not another

@@ -103,8 +103,8 @@ func TestOptionsGoAllTheWay(t *testing.T) {
 func TestAgainLosesNothing(t *testing.T) {
 	var old, before, with fsm.Spec
 	v := reflect.ValueOf(&old).Elem()
-	for i := range v.NumField() {
-		switch f := v.Field(i); f.Kind() {
+	for _, field := range v.Fields() {
+		switch f := field; f.Kind() {
 		case reflect.String:
 			f.SetString("x")
 		case reflect.Int, reflect.Int64:

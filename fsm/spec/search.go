@@ -79,7 +79,7 @@ func (b *searchBlock) space(root *yamldoc.Value, whole bool) (keys []searched, s
 		if len(a.values) == 1 && !b.ranges(a.key) {
 			single = append(single, a)
 		} else if len(a.values) > 1 {
-			k := searched{Range: fsm.Range{Key: a.key}, said: a.pair}
+			k := searched{Key: a.key, said: a.pair}
 			k.offer(a.values)
 			keys = append(keys, k)
 		}

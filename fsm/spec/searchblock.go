@@ -175,7 +175,7 @@ func (b *searchBlock) readRanges(m *yamldoc.Value, prefix string, r *report) err
 		return message.Err("config.not_map", "value", quoted(m))
 	}
 	for _, p := range m.Pairs {
-		k := searched{Range: fsm.Range{Key: prefix + p.Key.Value}, said: p}
+		k := searched{Key: prefix + p.Key.Value, said: p}
 		var err error
 		switch v := p.Val; {
 		case len(b.keys) >= maxRanges:

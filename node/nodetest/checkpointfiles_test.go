@@ -132,7 +132,7 @@ func TestCheckpointsAreDeletedOnMachinesThatWereAway(t *testing.T) {
 		page, err := other.Client().Files(ctx, client.FilesQuery{ID: id})
 		return err == nil && page.Copies == 1 && other.View().Experiment(id).DiskBytes > 3*size
 	})
-	q := api.DeleteCheckpointsRequest{DeleteRequest: api.DeleteRequest{IDs: []uint64{id}}}
+	q := api.DeleteCheckpointsRequest{IDs: []uint64{id}}
 	refuses := func(says string) {
 		t.Helper()
 		if _, err := other.Client().DeleteCheckpoints(ctx, q); err == nil || !strings.Contains(err.Error(), says) {

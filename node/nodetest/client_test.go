@@ -186,7 +186,7 @@ func (c calls) experiments(m *nodetest.Node, x *client.Client) uint64 {
 	c.check("Cancel", changed, err, m.WaitStatus(waiting, fsm.Cancelled).Name == "renamed")
 	deleted, err := x.Delete(ctx, api.DeleteRequest{IDs: []uint64{id}, DryRun: true})
 	c.check("Delete", deleted, err, slices.Equal(deleted.Experiments, []uint64{id}))
-	_, err = x.DeleteCheckpoints(ctx, api.DeleteCheckpointsRequest{DeleteRequest: api.DeleteRequest{IDs: []uint64{waiting}}})
+	_, err = x.DeleteCheckpoints(ctx, api.DeleteCheckpointsRequest{IDs: []uint64{waiting}})
 	c.check("DeleteCheckpoints", err, nil, err != nil && strings.Contains(err.Error(), "has no files"))
 
 	errSeen := errors.New("an event came")

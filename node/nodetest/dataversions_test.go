@@ -38,7 +38,7 @@ func TestAWaitingRunFollowsItsDataset(t *testing.T) {
 	c.must(os.WriteFile(dir+"/data.bin", []byte("horse"), 0o644))
 	wantWarning(update(), "data.runs_stranded")
 
-	_, err = c.Bulk(t.Context(), api.BulkRequest{Action: "retry", IDs: ids, RetryOptions: api.RetryOptions{Datasets: &[]string{"pets"}}})
+	_, err = c.Bulk(t.Context(), api.BulkRequest{Action: "retry", IDs: ids, Datasets: &[]string{"pets"}})
 	c.must(err)
 	m.Propose("root", &fsm.Release{Experiments: ids})
 	m.WaitStatus(ids[0], fsm.Completed)

@@ -266,7 +266,7 @@ func TestOnResumeOfAnyProgram(t *testing.T) {
 		}
 	}
 	first := run(ana, 0, fsm.Failed)
-	_, err := ana.Bulk(t.Context(), api.BulkRequest{Action: "retry", IDs: []uint64{first}, RetryOptions: api.RetryOptions{OnResume: "--from {checkpoint}", GPUs: new(0)}})
+	_, err := ana.Bulk(t.Context(), api.BulkRequest{Action: "retry", IDs: []uint64{first}, OnResume: "--from {checkpoint}", GPUs: new(0)})
 	fixture.Must(t, err)
 	if d := l.WaitStatus(first, fsm.Completed); len(d.Attempts[0].GPUs) != 1 || len(d.Attempts[1].GPUs) != 0 {
 		t.Errorf("the attempts had the GPUs %v and %v", d.Attempts[0].GPUs, d.Attempts[1].GPUs)

@@ -72,7 +72,7 @@ func routesWithRunBytes() map[string][]string {
 		"GET /api/events":                  nil, // followed while the runs execute
 		"POST /api/queue/add":              nil, // see optionsWithRunBytes
 	}
-	for _, path := range strings.Fields(`
+	for path := range strings.FieldsSeq(`
 		/api/queue /api/queue/{id} /api/queue/{id}/why /api/queue/{id}/logs/lines /api/queue/{id}/metrics /api/queue/{id}/system
 		/api/queue/{id}/checkpoints /api/queue/{id}/draft /api/queue/{id}/search /api/queue/{id}/media /api/queue/{id}/zip /api/queue/{id}/stacks
 		/api/queue/{id}/logs/times /api/queue/list /api/sweeps /api/sweeps/{id} /api/projects /api/devices /api/timeline /api/resumable /api/audit /api/notifications /api/storage /metrics`) {

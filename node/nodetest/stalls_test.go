@@ -284,7 +284,7 @@ func mountSlowFile(t *testing.T, delay time.Duration) string {
 	dir := t.TempDir()
 	root := &fs.Inode{}
 	server, err := fs.Mount(dir, root, &fs.Options{
-		MountOptions: fuse.MountOptions{DirectMountStrict: true},
+		DirectMountStrict: true,
 		OnAdd: func(ctx context.Context) {
 			root.AddChild("images", root.NewPersistentInode(ctx, &slowFile{delay: delay}, fs.StableAttr{}), false)
 		},

@@ -41,9 +41,9 @@ func generateScript(seed uint64, program string) (s launchScript) {
 	seeds := oneOf("0", "0 1", "0 1 2")
 	variables := "export FORMAT=" + oneOf("print", "print", "stderr", "csv") + " RESUMES=" + oneOf("", "1")
 	var names []string
-	for _, stage := range strings.Fields(stages) {
-		for _, lr := range strings.Fields(rates) {
-			for _, seed := range strings.Fields(seeds) {
+	for stage := range strings.FieldsSeq(stages) {
+		for lr := range strings.FieldsSeq(rates) {
+			for seed := range strings.FieldsSeq(seeds) {
 				names = append(names, stage+"-"+lr+"-"+seed)
 				s.commands = append(s.commands, fmt.Sprint(program, " --stage ", stage, " --lr ", lr, " --seed ", seed))
 			}

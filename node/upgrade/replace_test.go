@@ -127,8 +127,8 @@ func TestAnUpgradeIsJudgedAfterAPowerCut(t *testing.T) {
 // At every point of an upgrade and its rollback, the machine has a complete binary.
 func TestPowerLossWhileTheProgramIsReplaced(t *testing.T) {
 	disk := powerloss.New(t)
-	g := guard{dataDir: disk.Dir, before: filepath.Join(disk.Dir, "running")}
-	g.replacement = replacement{SHA256: fixture.Digest("new"), File: filepath.Join(disk.Dir, "bin", "cvlab"), State: api.UpgradeBegun}
+	g := guard{dataDir: disk.Dir, before: filepath.Join(disk.Dir, "running"),
+		replacement: replacement{SHA256: fixture.Digest("new"), File: filepath.Join(disk.Dir, "bin", "cvlab"), State: api.UpgradeBegun}}
 	fixture.WriteFiles(t, disk.Dir, map[string]string{"bin/cvlab": "old", "running": "old", "programs/" + g.SHA256: "new"})
 	disk.Settle()
 	fixture.Must(t, g.write(disk.Dir))

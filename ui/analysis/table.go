@@ -69,7 +69,7 @@ func NewTable(trials []Trial) *Table {
 		for _, p := range trials[i].Settings {
 			c := byKey[p.Key]
 			if c == nil {
-				c = &collected{column: column{key: p.Key}, index: map[string]int{}}
+				c = &collected{key: p.Key, index: map[string]int{}}
 				byKey[p.Key] = c
 				all = append(all, c)
 			}

@@ -13,7 +13,7 @@ import (
 // listingOf parses paths that are separated by spaces. NAME>TARGET is a link.
 func listingOf(paths string) Listing {
 	l := Listing{}
-	for _, p := range strings.Fields(paths) {
+	for p := range strings.FieldsSeq(paths) {
 		name, target, _ := strings.Cut(p, ">")
 		l[name] = target
 	}

@@ -13,7 +13,7 @@ import (
 
 func cloneBody(t *testing.T, d api.Draft) string {
 	t.Helper()
-	body, err := json.Marshal(api.CloneRequest{AddRequest: api.AddRequest{Config: d.Config, Name: d.Name, Code: d.Code}, KeepEnv: d.Env})
+	body, err := json.Marshal(api.CloneRequest{Config: d.Config, Name: d.Name, Code: d.Code, KeepEnv: d.Env})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -71,7 +71,7 @@ func (f runsOf) Open(_ context.Context, run runs.Ref, path string) (*runs.Reader
 		return nil, runs.ErrNotRegular
 	}
 	return &runs.Reader{
-		File: runs.File{Path: path, Size: int64(len(file.Data)), Modified: file.ModTime}, Version: fmt.Sprint("v", len(file.Data)),
+		Path: path, Size: int64(len(file.Data)), Modified: file.ModTime, Version: fmt.Sprint("v", len(file.Data)),
 		Content: nopCloser{bytes.NewReader(file.Data)},
 	}, nil
 }

@@ -161,7 +161,7 @@ func TestUsersAreListedWithTheAccountTheyRunAs(t *testing.T) {
 	l.srv.users.FindAccount = func(_ context.Context, name string) (*account.Person, error) {
 		switch name {
 		case "ana":
-			return &account.Person{Name: name, Account: account.Account{UID: 1001}}, nil
+			return &account.Person{Name: name, UID: 1001}, nil
 		case "root":
 			return nil, account.ErrSilent
 		}

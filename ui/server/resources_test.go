@@ -11,8 +11,8 @@ func TestResourcesAreLiveAndThenFinal(t *testing.T) {
 	l := story(t)
 	token := l.state.View().Experiment(3).Token
 	l.devices = []api.Device{{ID: nodeA, Usage: []api.RunResources{
-		{Token: l.state.View().Experiment(1).Token, Resources: api.Resources{PeakMemory: 1}},
-		{Token: token, Resources: api.Resources{CPUs: new(2.5), Memory: new(uint64(7)), PeakMemory: 9}},
+		{Token: l.state.View().Experiment(1).Token, PeakMemory: 1},
+		{Token: token, CPUs: new(2.5), Memory: new(uint64(7)), PeakMemory: 9},
 	}}}
 	get := func() *api.Resources {
 		return decoded[api.Detail](t, l.ask("GET", "/api/queue/3", tokenViewer, "")).Attempts[0].Resources

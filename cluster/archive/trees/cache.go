@@ -158,7 +158,7 @@ func (c *Cache) open() (err error) {
 		if err != nil {
 			continue
 		}
-		t := c.newTree(description{Summary: Summary{ID: id}})
+		t := c.newTree(description{ID: id})
 		if err := t.load(); err != nil {
 			// The files may be all that is left of the tree, so they stay until it arrives again.
 			c.logger.Warn("ignoring a dataset or environment whose record cannot be read", "directory", t.dir, "error", err)

@@ -26,7 +26,7 @@ func (w *walker) link(in place, name, path string, st *unix.Stat_t) error {
 		if why != "" {
 			w.omit(path, why)
 		}
-		f := found{entry: entry{path: path, typ: typeLink, target: target}}
+		f := found{path: path, typ: typeLink, target: target}
 		if target != text || in.detached {
 			f.flags = replaced
 		}

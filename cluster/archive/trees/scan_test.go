@@ -331,7 +331,7 @@ func TestAFileThatChangesBeforeItIsHashed(t *testing.T) {
 	root, err := openDir(dir)
 	must(t, err, os.WriteFile(dir+"/a", []byte("one more"), 0))
 	defer closeFD(root)
-	f := &found{entry: entry{path: "a", size: st.Size}, stamp: stampOf(st), id: idOf(st)}
+	f := &found{path: "a", size: st.Size, stamp: stampOf(st), id: idOf(st)}
 	err = new(scanner).hash(t.Context(), &cursor{root: root}, f, make([]byte, 10))
 	fails(t, readError("a", err), ErrChanged, "a")
 }

@@ -77,7 +77,7 @@ func (w *walker) restoreBefore(path string) error {
 		}
 		v.take()
 		w.entries++
-		if err := w.emit(found{entry: e, expected: e.digest, difference: difference{flags: replaced}}); err != nil {
+		if err := w.emit(found{entry: e, expected: e.digest, flags: replaced}); err != nil {
 			return err
 		}
 	}

@@ -68,7 +68,7 @@ type place struct {
 
 func (w *walker) run() error {
 	w.buf = make([]byte, direntBuffer)
-	root := found{difference: difference{flags: mounted, uid: w.root.stat.Uid}}
+	root := found{flags: mounted, uid: w.root.stat.Uid}
 	root.watch(w.root.path, &w.root.stat)
 	w.notePrivate(&root, &w.root.stat)
 	if err := w.emit(root); err != nil {
@@ -116,7 +116,7 @@ func (w *walker) hide(in place, path string, why flags) error {
 	if in.detached {
 		return nil
 	}
-	return w.emit(found{entry: entry{path: path}, difference: difference{flags: hidden | why}})
+	return w.emit(found{path: path, flags: hidden | why})
 }
 
 // recall sets the digests of a file, and reports whether a stat cache had them.
@@ -252,7 +252,7 @@ func (w *walker) directory(dir place, st *unix.Stat_t, separate bool) error {
 		w.omit(dir.path, LinkLoop)
 		return nil
 	}
-	f := found{entry: entry{path: dir.path, typ: typeDir, mtime: st.Mtim.Nano()}}
+	f := found{path: dir.path, typ: typeDir, mtime: st.Mtim.Nano()}
 	if dir.detached || (separate && w.parts == maxParts) {
 		f.flags = replaced
 		dir.detached = true
@@ -273,7 +273,7 @@ func (w *walker) file(in place, name, path, target string, st *unix.Stat_t) erro
 	if st.Size > maxFileSize {
 		return &Error{Err: ErrTooLarge, Path: join(w.dir, path), Cause: errors.New("a file can have at most 4 TiB")}
 	}
-	f := found{entry: entry{path: path, typ: typeFile, size: st.Size, mtime: st.Mtim.Nano()}, stamp: stampOf(st), id: idOf(st)}
+	f := found{path: path, typ: typeFile, size: st.Size, mtime: st.Mtim.Nano(), stamp: stampOf(st), id: idOf(st)}
 	f.shared = st.Nlink > 1 || target != ""
 	f.sparse = isSparse(st)
 	if target != "" {

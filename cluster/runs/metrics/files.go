@@ -100,7 +100,7 @@ func (d Dir) Open(_ context.Context, name string) (*runs.Reader, error) {
 		return nil, errors.Join(fmt.Errorf("read metrics: %s: %w", name, err), f.Close())
 	}
 	return &runs.Reader{
-		File: runs.File{Path: name, Size: info.Size(), Modified: info.ModTime()}, Version: fmt.Sprintf("%x.", inode(info)),
+		Path: name, Size: info.Size(), Modified: info.ModTime(), Version: fmt.Sprintf("%x.", inode(info)),
 		Content: struct {
 			*io.SectionReader
 			io.Closer

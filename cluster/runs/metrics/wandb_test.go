@@ -37,7 +37,7 @@ func wandbRecord(kind protowire.Number, items ...string) string {
 	for _, item := range items {
 		key, value, _ := strings.Cut(item, "=")
 		var parts []string
-		for _, k := range strings.Fields(key) {
+		for k := range strings.FieldsSeq(key) {
 			parts = append(parts, protoField(fieldNestedKey, k))
 		}
 		body = append(body, protoField(fieldItems, append(parts, protoField(fieldValue, value))...))

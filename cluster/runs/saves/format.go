@@ -178,7 +178,7 @@ func checkNumpy(f *io.SectionReader, header int64) Format {
 		return Unknown
 	}
 	size := 1.0
-	for _, factor := range strings.Fields(m[1] + " " + strings.ReplaceAll(m[2], ",", " ")) {
+	for factor := range strings.FieldsSeq(m[1] + " " + strings.ReplaceAll(m[2], ",", " ")) {
 		n, _ := strconv.ParseFloat(factor, 64) // only digits
 		size *= n
 	}

@@ -57,7 +57,7 @@ func TestDeviceShowsTransfersWhileItIsHeard(t *testing.T) {
 	v := fsm.New().View()
 	n := &fsm.Node{ID: "n"}
 	h := membership.Health{Payload: encodeInputs(t, sched.InputStatus{Transfers: []sched.Transfer{{Tree: "a", Done: 25, Total: 100, Rate: 10}}})}
-	want := []api.Incoming{{Tree: "a", TransferProgress: api.TransferProgress{Done: 25, Total: 100, Fraction: 0.25, Rate: 10, Left: new(8.0)}}}
+	want := []api.Incoming{{Tree: "a", Done: 25, Total: 100, Fraction: 0.25, Rate: 10, Left: new(8.0)}}
 	if diff := cmp.Diff(want, Device(v, n, h, true).Incoming); diff != "" {
 		t.Error(diff)
 	}

@@ -10,7 +10,6 @@ import (
 	"github.com/deveronica/cvlab/fsm/forecast"
 	"github.com/deveronica/cvlab/fsm/sched"
 	"github.com/deveronica/cvlab/node/internal/stall"
-	"github.com/deveronica/cvlab/ui/api"
 )
 
 func newRunReport(id uint64, p printed.Progress) runReport {
@@ -45,7 +44,7 @@ func (b Report) runHealth() (runs map[uint64]sched.RunHealth, stalled []fsm.Toke
 
 // ShowProgress converts progress to its API form. The remaining time is left to the estimator.
 func ShowProgress(p printed.Progress) stall.Measured {
-	x := stall.Measured{Progress: api.Progress{Epoch: p.Epoch, Epochs: p.Epochs, Fraction: p.Fraction}}
+	x := stall.Measured{Epoch: p.Epoch, Epochs: p.Epochs, Fraction: p.Fraction}
 	if !p.Speed.Silent {
 		x.Whole = p.Speed.Whole.Seconds()
 	}

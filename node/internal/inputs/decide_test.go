@@ -65,7 +65,7 @@ func TestMachinesTakeTurnsToBackUpAnEnvironment(t *testing.T) {
 	nodes := []string{"a", "b", "c", "d"}
 	environment := func(more ...fsm.Holder) *fsm.Tree {
 		holders := append([]fsm.Holder{{Node: "a", State: fsm.HolderComplete, Since: since}}, more...)
-		return &fsm.Tree{TreeInfo: fsm.TreeInfo{ID: "tree", Kind: fsm.TreeEnvironment}, Holders: holders}
+		return &fsm.Tree{ID: "tree", Kind: fsm.TreeEnvironment, Holders: holders}
 	}
 	turns := func(tree *fsm.Tree) map[time.Duration]bool {
 		all := map[time.Duration]bool{}
@@ -98,7 +98,7 @@ func TestMachinesTakeTurnsToBackUpAnEnvironment(t *testing.T) {
 }
 
 func TestOnlyReachableHoldersStandIn(t *testing.T) {
-	tree := &fsm.Tree{TreeInfo: fsm.TreeInfo{Kind: fsm.TreeEnvironment}, Holders: []fsm.Holder{
+	tree := &fsm.Tree{Kind: fsm.TreeEnvironment, Holders: []fsm.Holder{
 		{Node: "self", State: fsm.HolderComplete}, {Node: "copy", State: fsm.HolderComplete},
 		{Node: "original", State: fsm.HolderComplete, Original: true}, {Node: "wanted", State: fsm.HolderWanted},
 	}}

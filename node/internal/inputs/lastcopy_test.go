@@ -10,7 +10,7 @@ import (
 )
 
 func TestTwoCopiesDoNotRelyOnEachOther(t *testing.T) {
-	tree := &fsm.Tree{TreeInfo: fsm.TreeInfo{Kind: fsm.TreeDataset}, Holders: []fsm.Holder{
+	tree := &fsm.Tree{Kind: fsm.TreeDataset, Holders: []fsm.Holder{
 		{Node: "a", State: fsm.HolderWanted},
 		{Node: "b", State: fsm.HolderComplete, Original: true},
 		{Node: "c", State: fsm.HolderComplete},

@@ -72,7 +72,7 @@ func (m *machine) personOf(ctx context.Context, user string) (*account.Person, e
 	switch {
 	case errors.Is(err, account.ErrNoID):
 		// The user has no account and gets an ID with their first run, so they own no file yet.
-		return &account.Person{Account: account.Account{UID: account.Nobody, GID: account.Nobody}, Home: "/nonexistent", Shell: "/bin/sh"}, nil
+		return &account.Person{UID: account.Nobody, GID: account.Nobody, Home: "/nonexistent", Shell: "/bin/sh"}, nil
 	case err != nil || person == nil:
 		return nil, err
 	}

@@ -48,7 +48,7 @@ func TestForesee(t *testing.T) {
 		{[]string{option, step, weights}, "last.pt", nil, "resume.only_weights --resume {checkpoint} if it loads only weights, it may repeat its whole schedule and train for too long"},
 	} {
 		x := Foresee(factsOf(c.facts...), c.known, func() (files []runs.File) {
-			for _, name := range strings.Fields(c.files) {
+			for name := range strings.FieldsSeq(c.files) {
 				files = append(files, runs.File{Path: name, Size: 9})
 			}
 			return files

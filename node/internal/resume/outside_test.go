@@ -82,7 +82,7 @@ func TestAtRiskAccountsForEveryFile(t *testing.T) {
 	fixture.WriteFiles(t, dir, files)
 	fixture.Must(t, os.Truncate(dir+"/features.npz", maxExtraBytes+1))
 	fixture.Must(t, os.Chtimes(dir+"/params.npz", time.Time{}, time.Unix(1, 0)))
-	risk := Risk{Period: Period{To: time.Now().Add(time.Hour)}}
+	risk := Risk{To: time.Now().Add(time.Hour)}
 	Search{Period: risk.Period, Declared: []string{dir}}.Each(func(f File) { risk.Found = append(risk.Found, f) }, func() bool { return false })
 	facts := &Facts{}
 	found := Find(facts, "/run", nil)
@@ -121,7 +121,7 @@ func TestAnExportWithTheNameOfASaveIsCopied(t *testing.T) {
 	})
 	facts := &Facts{}
 	facts.add(Fact{Kind: kindSaved, Digest: fmt.Sprintf("%x", sha256.Sum256([]byte("x"))), Size: 1})
-	risk := Risk{Period: Period{To: time.Now().Add(time.Hour)}}
+	risk := Risk{To: time.Now().Add(time.Hour)}
 	Search{Period: risk.Period, Declared: []string{dir}}.Each(func(f File) { risk.Found = append(risk.Found, f) }, func() bool { return false })
 	c := Find(facts, own, []File{{Path: own + "/model.pt", Real: own + "/model.pt"}}).AtRisk(facts, risk)
 	if all := slices.Concat(c.Needed, c.Extra); len(all) != 1 || all[0].Path != dir+"/export/model.pt" {

@@ -48,7 +48,7 @@ func TestSearch(t *testing.T) {
 	fixture.Must(t, os.Symlink(dir+"/linked", dir+"/node/outputs"))
 	fixture.Must(t, os.Chmod(dir+"/tmp", 0o777|os.ModeSticky))
 	s := Search{
-		Period:   Period{From: time.Unix(2, 0), To: time.Now().Add(time.Hour)},
+		From: time.Unix(2, 0), To: time.Now().Add(time.Hour),
 		Declared: []string{dir + "/declared", dir + "/absent"},
 		Sources:  []string{dir + "/train.sh", dir + "/python/train.py", dir + "/node/outputs"},
 		Env:      map[string]string{"HOME": dir + "/home", "T": dir + "/tmp", "DISK": dir + "/disk", "UNUSED": dir + "/comment", "SCRATCH": dir + "/scratch"},

@@ -196,7 +196,7 @@ threading.Thread(target=spin, daemon=True).start()
 wait()
 `, t.TempDir())
 	for range 100 {
-		if _, err := (Process{proc.Stat{ID: proc.ID{PID: p.cmd.Process.Pid}}}).faulthandler(t.Context(), nil); err != nil {
+		if _, err := (Process{proc.Stat{PID: p.cmd.Process.Pid}}).faulthandler(t.Context(), nil); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -304,7 +304,7 @@ func (r record) longestPause() time.Duration {
 }
 
 func (w *Watcher) publish(token fsm.Token, r record, p policy, waitsForFiles bool) {
-	v := assessment{Status: Status{Token: token, WaitsForFiles: waitsForFiles}, overdue: r.Detector.overdue(p)}
+	v := assessment{Token: token, WaitsForFiles: waitsForFiles, overdue: r.Detector.overdue(p)}
 	if r.Detector.stalled(p) {
 		v.Since = r.Since.Unix()
 		v.Longest = int64(r.longestPause().Seconds())

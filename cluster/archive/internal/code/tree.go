@@ -159,7 +159,7 @@ func (ts *Trees) OpenTree(ctx context.Context, d store.Digest, name string) (*ru
 	if err != nil {
 		return nil, fmt.Errorf("open %s of tree %s: %w", name, d, err)
 	}
-	return &runs.Reader{File: runs.File{Path: name, Size: f.Size(), Final: true}, Content: f}, nil
+	return &runs.Reader{Path: name, Size: f.Size(), Final: true, Content: f}, nil
 }
 
 // tree reads the listing of a tree, which is brought here first if need be.

@@ -43,7 +43,7 @@ func NewQueue() *Queue {
 
 // Add schedules a scope after a delay, unless it is due sooner.
 func (q *Queue) Add(scope catalog.Scope, delay time.Duration) {
-	q.add(entry{task: task{scope: scope}, due: time.Now().Add(delay)})
+	q.add(entry{scope: scope, due: time.Now().Add(delay)})
 }
 
 func (q *Queue) add(e entry) {

@@ -67,7 +67,7 @@ func readLayers(state string) layers {
 		if place.Kind != places.Dataset || place.Layer == "" {
 			continue
 		}
-		seen := &seenLayer{Layer: runs.Layer{Kept: place.Kept, Removed: map[string]bool{}}}
+		seen := &seenLayer{Kept: place.Kept, Removed: map[string]bool{}}
 		l.seen[place.Name] = seen
 		for _, p := range place.Parts(state) {
 			if len(localdata.Entries(p.Upper)) > 0 {

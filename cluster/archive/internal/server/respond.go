@@ -178,7 +178,7 @@ func (s *session) sendChunks(q peer.Request) error {
 		from = h
 	} else {
 		for _, d := range q.Digests {
-			q.Spans = append(q.Spans, store.Span{Part: store.Part{Digest: d}})
+			q.Spans = append(q.Spans, store.Span{Digest: d})
 		}
 	}
 	for spans := range slices.Chunk(q.Spans, 8) {

@@ -82,7 +82,7 @@ func (s *Sender) Contents(ctx context.Context, from Source, contents []store.Con
 		}
 		spans := store.Spans(parts)
 		if c.List {
-			spans = append(spans, store.Span{Part: store.Part{Digest: c.Digest}})
+			spans = append(spans, store.Span{Digest: c.Digest})
 		}
 		for _, span := range spans {
 			offers = append(offers, offer{span, c})

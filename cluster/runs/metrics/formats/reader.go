@@ -122,10 +122,8 @@ func (n *notes) add(line int, text message.Message) {
 
 // kindOf classifies a table without a step by the names of its numeric columns.
 func kindOf(names []string) Kind {
-	for _, name := range names {
-		if identifies(name) {
-			return KindThings
-		}
+	if slices.ContainsFunc(names, identifies) {
+		return KindThings
 	}
 	for _, name := range names {
 		if name != "" && Worth(PlainName(name)) == Worthless {

@@ -117,7 +117,7 @@ func newJoints(log []*Pair, start Start) []*joint {
 	rewritten := repeatsStart(log, start)
 	list := make([]*joint, len(log))
 	for i, p := range log {
-		j := &joint{Pair: p, Seam: Seam{Keep: p.Before.Len}}
+		j := &joint{Pair: p, Keep: p.Before.Len}
 		list[i] = j
 		switch {
 		case !p.complete():

@@ -51,7 +51,7 @@ type printedReader struct {
 }
 
 func newPrintedReader() *printedReader {
-	return &printedReader{norm: formats.Normalizer{Printed: true}, position: position{epoch: math.NaN(), step: math.NaN()}, marked: math.NaN(), running: map[string]bool{}, words: lexicon{}}
+	return &printedReader{norm: formats.Normalizer{Printed: true}, epoch: math.NaN(), step: math.NaN(), marked: math.NaN(), running: map[string]bool{}, words: lexicon{}}
 }
 
 // Options configure a reader.

@@ -103,7 +103,7 @@ type lineScanner struct {
 
 // scanLine returns the named numbers in a line.
 func scanLine(text []byte, words lexicon) printedLine {
-	s := lineScanner{printedLine: printedLine{text: text, bestAt: -1}, words: words}
+	s := lineScanner{text: text, bestAt: -1, words: words}
 	for at := 0; ; {
 		skip := bytes.IndexFunc(text[at:], func(r rune) bool { return unicode.IsLetter(r) || r == '_' })
 		if skip < 0 {

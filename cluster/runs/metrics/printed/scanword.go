@@ -45,7 +45,7 @@ var roles = sync.OnceValue(func() map[string]role {
 		roleItem:    "class category sample image img case",
 		roleCounter: strings.Join(formats.CountNames(), " ") + " iters",
 	} {
-		for _, w := range strings.Fields(list) {
+		for w := range strings.FieldsSeq(list) {
 			all[w] = r
 		}
 	}

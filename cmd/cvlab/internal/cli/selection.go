@@ -98,7 +98,7 @@ func (s *Selection) Resolve(ctx context.Context, args []string) (Runs, error) {
 	if s.mine && s.user != "" {
 		return Runs{}, exitcode.Usagef("--mine and --user cannot be combined; use one of them")
 	}
-	r := Runs{BulkSelect: api.BulkSelect{Project: s.project, User: s.user, Sweep: s.sweep, OlderThan: s.OlderThan}}
+	r := Runs{Project: s.project, User: s.user, Sweep: s.sweep, OlderThan: s.OlderThan}
 	filters := []string{s.text}
 	var err error
 	if slices.Equal(s.status, []string{"paused"}) { // the API reports paused runs as pending

@@ -74,7 +74,7 @@ func (s *Selection) ask(ctx context.Context, o owners) (Runs, error) {
 // ShowOwners says whose runs ids are, if some are other people's. It is for a command that asks a
 // question of its own next.
 func (s *Selection) ShowOwners(ctx context.Context, c *client.Client, ids []uint64) error {
-	o, err := s.owners(ctx, c, Runs{BulkSelect: api.BulkSelect{IDs: ids}})
+	o, err := s.owners(ctx, c, Runs{IDs: ids})
 	if err == nil && o.includeOthers() {
 		fmt.Fprint(s.env.Stderr, o)
 	}

@@ -16,7 +16,6 @@ import (
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/config"
-	"github.com/deveronica/cvlab/cmd/cvlab/internal/datamove"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/local"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/systemd"
@@ -103,7 +102,7 @@ func (i *installation) chooseAccount(f *installFlags) (err error) {
 		uid = int(info.Sys().(*syscall.Stat_t).Uid)
 	}
 	if i.owner, err = accountOf(user.LookupId(strconv.Itoa(uid))); err != nil {
-		i.owner = account{Owner: datamove.Owner{UID: uid}, name: strconv.Itoa(uid)} // systemd accepts a number
+		i.owner = account{UID: uid, name: strconv.Itoa(uid)} // systemd accepts a number
 	}
 	i.runsAs = i.owner
 	if f.account != "" && f.account != i.owner.name {

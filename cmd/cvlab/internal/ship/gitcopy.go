@@ -56,7 +56,7 @@ func (s *Snapshot) repository(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, tag := range strings.Fields(tags) {
+	for tag := range strings.FieldsSeq(tags) {
 		files["refs/tags/"+tag] = s.Commit
 	}
 	for name, text := range files {

@@ -25,8 +25,8 @@ func TestOnlyARecordedFailureIsExcused(t *testing.T) {
 		"lost":          {exited, api.Attempt{Number: 1, Class: fsm.ClassNodeLost}, false},
 		"completed":     {exited, api.Attempt{Number: 1, Class: fsm.ClassCompleted, ExitCode: new(0)}, false},
 	} {
-		d := api.Detail{Attempts: []api.Attempt{c.attempt}}
-		d.ID = 7
+		d := api.Detail{Attempts: []api.Attempt{c.attempt},
+			ID: 7}
 		if got := excused(c.h, d, 1); got != c.want {
 			t.Errorf("%s: excused = %v, want %v", name, got, c.want)
 		}

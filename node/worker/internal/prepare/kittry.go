@@ -166,7 +166,7 @@ func (p *Preparer) kitAccount(ctx context.Context) *account.Person {
 	if os.Geteuid() != 0 || p.Replica.View().Accounts().Rule != fsm.AccountOfPerson {
 		return nil
 	}
-	person := &account.Person{Account: account.Account{UID: account.Nobody, GID: account.Nobody, Umask: 0o022}, Name: "nobody"}
+	person := &account.Person{UID: account.Nobody, GID: account.Nobody, Umask: 0o022, Name: "nobody"}
 	info, err := os.Stat(p.cfg.Kit.Dir)
 	if err != nil {
 		return person

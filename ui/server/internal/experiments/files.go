@@ -27,7 +27,7 @@ func (s *Handlers) DeleteFiles(w http.ResponseWriter, r *http.Request, q api.Del
 			return api.NewError(http.StatusNotFound, message.New("api.no_files_selected"))
 		}
 	}
-	out := api.Deleted{Changed: api.Changed{Experiments: []uint64{}}}
+	out := api.Deleted{Experiments: []uint64{}}
 	users := view.FileUsers(ids...)
 	kept := []message.Message{}
 	for _, id := range ids {

@@ -82,7 +82,7 @@ func (e Embedded) In(events *runs.Reader) (*runs.Reader, error) {
 		return nil, fmt.Errorf("read image: %w", fs.ErrNotExist)
 	}
 	return &runs.Reader{
-		File: runs.File{Path: e.name, Size: e.Size, Modified: events.Modified, Final: true},
+		Path: e.name, Size: e.Size, Modified: events.Modified, Final: true,
 		// The image does not change when the file grows.
 		Version: fmt.Sprintf("%s.%x-%x", identity(events), e.Offset, e.Size),
 		Content: struct {

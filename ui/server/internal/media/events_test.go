@@ -59,7 +59,7 @@ func (*counted) Close() error { return nil }
 
 func eventFile(name string, data []byte) (*runs.Reader, *counted) {
 	c := &counted{Reader: bytes.NewReader(data)}
-	return &runs.Reader{File: runs.File{Path: name, Size: int64(len(data))}, Version: "1.", Content: c}, c
+	return &runs.Reader{Path: name, Size: int64(len(data)), Version: "1.", Content: c}, c
 }
 
 func scan(t testing.TB, x *EventIndex, f *runs.Reader) {

@@ -28,7 +28,7 @@ type Stacks struct {
 
 // NewStacks returns the handler for stacks. source may be nil.
 func NewStacks(base *handler.Base, gate *runaccess.Gate, source StackSource) *Stacks {
-	return &Stacks{access: access{Base: base, gate: gate}, source: source}
+	return &Stacks{Base: base, gate: gate, source: source}
 }
 
 // Get returns the current stacks of a running attempt, or those that were saved when it stalled.

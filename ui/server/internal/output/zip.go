@@ -68,7 +68,7 @@ type zipListing struct {
 }
 
 func (s *Files) listAll(r *http.Request, q attemptQuery) (zipListing, error) {
-	all := zipListing{Page: runs.Page{Lost: true}, ranks: map[string]int{}}
+	all := zipListing{Lost: true, ranks: map[string]int{}}
 	for page, err := range runaccess.ListRanks(r.Context(), s.files(r.Context()), q.attempt, MaxFiles) {
 		if err != nil {
 			return all, s.fileError(r, q.onRank(page.Rank), ".", err)

@@ -69,7 +69,7 @@ func Columns(runs []*fsm.Experiment, name, at string, r *api.Ranking) []Column {
 	}
 	var columns []Column
 	for _, same := range synonyms(runs, names) {
-		c := Column{names: same, TableColumn: api.TableColumn{Name: same[0], Metric: same[0], Goal: cmp.Or(goal, Direction(same[0], r)), At: cmp.Or(own, at)}}
+		c := Column{names: same, Name: same[0], Metric: same[0], Goal: cmp.Or(goal, Direction(same[0], r)), At: cmp.Or(own, at)}
 		if c.At == api.AtEach {
 			c.At = cmp.Or(c.Goal, api.AtLast)
 		}

@@ -24,7 +24,7 @@ var latexReplacer = sync.OnceValue(func() *strings.Replacer {
 		// Hyphens must not join to form a dash.
 		`--`, `-{}-{}`, Missing, `--`, `…`, `\ldots{}`, `−`, `$-$`,
 	}
-	for _, symbol := range strings.Fields(`±pm ↑uparrow ↓downarrow →rightarrow ×times ≤leq ≥geq ≈approx ∞infty µmu
+	for symbol := range strings.FieldsSeq(`±pm ↑uparrow ↓downarrow →rightarrow ×times ≤leq ≥geq ≈approx ∞infty µmu
 		αalpha βbeta γgamma δdelta εepsilon ζzeta ηeta θtheta ιiota κkappa λlambda μmu νnu ξxi πpi ρrho σsigma τtau
 		υupsilon φphi χchi ψpsi ωomega ΓGamma ΔDelta ΘTheta ΛLambda ΞXi ΠPi ΣSigma ΦPhi ΨPsi ΩOmega`) {
 		char := string([]rune(symbol)[0])

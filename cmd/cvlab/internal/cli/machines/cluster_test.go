@@ -62,7 +62,7 @@ func TestSilentMachineShowsNoFigures(t *testing.T) {
 	for _, state := range []string{"stale", "lost"} {
 		d := api.Device{Name: "gpu2", State: state, LastHeard: new(12.0), CPU: api.CPU{Utilization: 55}, GPUs: []api.GPU{{State: "idle", Utilization: 96}}}
 		screen := &term.Buffer{Width: 80}
-		if err := printDevices(&term.IO{Stdout: screen}, devicesReport{DevicesAnswer: api.DevicesAnswer{Devices: []api.Device{d}}}); err != nil {
+		if err := printDevices(&term.IO{Stdout: screen}, devicesReport{Devices: []api.Device{d}}); err != nil {
 			t.Fatal(err)
 		}
 		if got := screen.String(); strings.Contains(got, "%") || strings.Contains(got, "idle") || !strings.Contains(got, "12s ago") {
@@ -74,7 +74,7 @@ func TestSilentMachineShowsNoFigures(t *testing.T) {
 func TestOnlineMachineShowsItsHeartbeatAndAllRuns(t *testing.T) {
 	gpu := api.GPU{Experiment: new(uint64(71)), Holders: []api.Holder{{Experiment: 71}}}
 	d := api.Device{Name: "gpu2", State: "active", LastHeard: new(2.0), Running: []uint64{71, 72}, GPUs: []api.GPU{gpu}}
-	found := devicesReport{DevicesAnswer: api.DevicesAnswer{Devices: []api.Device{d}}}
+	found := devicesReport{Devices: []api.Device{d}}
 	screen := &term.Buffer{Width: 80}
 	if err := printDevices(&term.IO{Stdout: screen}, found); err != nil {
 		t.Fatal(err)

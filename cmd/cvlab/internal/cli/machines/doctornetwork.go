@@ -33,7 +33,7 @@ type memberFinding struct {
 }
 
 func memberProblem(member, detail, fix string) memberFinding {
-	return memberFinding{Finding: local.Finding{Check: member, Detail: detail, Fix: fix}}
+	return memberFinding{Check: member, Detail: detail, Fix: fix}
 }
 
 // examineMember checks that a member reaches the others, that its clock is right, and that large

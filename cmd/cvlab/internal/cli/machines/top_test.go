@@ -40,7 +40,7 @@ func TestBoardFitsTheTerminal(t *testing.T) {
 	}
 	b := newBoard(s)
 	b.selectRow(39)
-	b.detail = detail{subject: subject{id: 40}, log: "old\r\x1b[31mnew\x1b]0;x\x07\n" + strings.Repeat("한국어 ", 50)}
+	b.detail = detail{id: 40, log: "old\r\x1b[31mnew\x1b]0;x\x07\n" + strings.Repeat("한국어 ", 50)}
 	for _, pane := range []pane{overviewPane, logPane, gpuPane} {
 		b.pane = pane
 		for _, size := range [][2]int{{80, 24}, {120, 60}, {40, 10}, {5, 3}, {1, 1}, {80, 0}} {

@@ -20,7 +20,7 @@ func TestNewConditionIsPrinted(t *testing.T) {
 	}
 	e := api.Experiment{ID: 7, Name: "vit", Status: fsm.Running, Conditions: conditions}
 	why := api.Explanation{ID: 7, Status: fsm.Running, Sentence: "running", Conditions: conditions}
-	show := func(ios *term.IO) error { return printDetail(ios, 7, shown{Detail: api.Detail{Experiment: e}}) }
+	show := func(ios *term.IO) error { return printDetail(ios, 7, shown{Experiment: e}) }
 
 	wantPrinted(t, func(ios *term.IO) error { return printWhy(ios, 7, explanation{Explanation: why}) }, text+" "+remedy)
 	wantPrinted(t, printing(api.Queue{Experiments: []api.Experiment{e}}), "Slow; "+text)

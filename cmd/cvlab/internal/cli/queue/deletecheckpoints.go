@@ -77,7 +77,7 @@ func confirmCheckpoints(ctx context.Context, ios *term.IO, c *client.Client, q a
 	if err == nil && !agreed {
 		err = errors.New("nothing was deleted")
 	}
-	return api.DeleteCheckpointsRequest{DeleteRequest: api.DeleteRequest{IDs: would.Experiments}, Listed: would.Listed}, err
+	return api.DeleteCheckpointsRequest{IDs: would.Experiments, Listed: would.Listed}, err
 }
 
 // printCheckpoints lists what goes and what stays on w, and prints the server's remarks.

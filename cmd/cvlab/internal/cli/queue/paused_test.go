@@ -38,7 +38,7 @@ func TestPausedRunIsPrinted(t *testing.T) {
 func TestWhyExplainsAMissingEstimate(t *testing.T) {
 	const overrun = "run 47 is taking far longer than expected"
 	for status, want := range map[fsm.Status]string{fsm.Pending: "No start estimate: ", fsm.Running: "Remaining time unknown: "} {
-		why := explanation{Explanation: api.Explanation{Status: status, NoEstimate: overrun}}
+		why := explanation{Status: status, NoEstimate: overrun}
 		wantPrinted(t, func(ios *term.IO) error { return printWhy(ios, 7, why) }, want+overrun)
 	}
 }

@@ -43,7 +43,7 @@ func condition(t api.ConditionType, text string) api.Conditions {
 func TestAStalledRunIsPrinted(t *testing.T) {
 	stall := &api.Stall{Sentence: "no progress for 1h20m"}
 	e := api.Experiment{ID: 7, Name: "vit", Status: fsm.Running, Progress: &api.Progress{Stall: stall}, Conditions: api.Conditions{stall.Condition(7)}}
-	wantPrinted(t, func(ios *term.IO) error { return printDetail(ios, 7, shown{Detail: api.Detail{Experiment: e}}) }, "status stalled why no progress for 1h20m")
+	wantPrinted(t, func(ios *term.IO) error { return printDetail(ios, 7, shown{Experiment: e}) }, "status stalled why no progress for 1h20m")
 
 	x := overview{Running: []api.Experiment{e}}
 	wantPrinted(t, func(ios *term.IO) error { return printOverview(ios, x, time.Now()) }, "7 vit stalled unknown no progress for 1h20m (cvlab why 7)")
@@ -51,7 +51,7 @@ func TestAStalledRunIsPrinted(t *testing.T) {
 	x.Sweeps = []api.Sweep{{ID: 7, Name: "vit", Total: 2, Left: new(1.0)}}
 	wantPrinted(t, func(ios *term.IO) error { return printOverview(ios, x, time.Now()) }, "0 of 2 finished, 1 running unknown no progress")
 
-	why := explanation{Explanation: api.Explanation{Status: fsm.Running, Sentence: "running on gpu1", Conditions: e.Conditions}, Stacks: &api.Stacks{Groups: []api.StackGroup{{
+	why := explanation{Status: fsm.Running, Sentence: "running on gpu1", Conditions: e.Conditions, Stacks: &api.Stacks{Groups: []api.StackGroup{{
 		Processes: []api.StackProcess{{Node: "gpu1", PID: 9, Worker: new(0), State: api.ProcessSleeping}},
 		Threads:   []api.StackThread{{Frames: []api.StackFrame{{File: "data\x1b[2J.py", Line: 12, Function: "__getitem__"}}}},
 	}}}}
@@ -63,7 +63,7 @@ func TestResourcesArePrinted(t *testing.T) {
 	live := &api.Resources{CPUs: new(3.25), Memory: new(uint64(5 << 30)), MeanCPUs: 3, PeakCPUs: 7.5, CPUShare: 8, PeakMemory: 6 << 30, PeakShm: 1 << 30, MemoryShare: 30 << 30, ReadBytes: 1536, WrittenBytes: 7}
 	show := func(a api.Attempt) func(*term.IO) error {
 		return func(ios *term.IO) error {
-			return printDetail(ios, 1, shown{Detail: api.Detail{Attempts: []api.Attempt{a}}})
+			return printDetail(ios, 1, shown{Attempts: []api.Attempt{a}})
 		}
 	}
 	wantPrinted(t, show(api.Attempt{Resources: live}), "cpu 3.2 cores now, mean 3, peak 7.5; share 8",

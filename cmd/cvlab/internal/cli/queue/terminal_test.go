@@ -19,13 +19,13 @@ import (
 func TestShowOnTerminalAndInPipe(t *testing.T) {
 	const cause = "KeyError: lr"
 	token := fsm.Token{Index: 4}
-	d := shown{devices: []api.Device{{GPUs: []api.GPU{{UUID: "GPU-a"}, {UUID: "GPU-b", Index: 3}}}}}
-	d.Experiment = api.Experiment{Status: fsm.Failed, Message: cause}
-	d.Checkpoints = []api.Checkpoint{{Attempt: 1, Seq: 66, Token: token, Path: "checkpoints/last.pt"}}
-	d.Attempts = []api.Attempt{
-		{Number: 1, GPUs: []string{"GPU-b"}, Sentence: "failed on m1: " + cause},
-		{Number: 2, GPUs: []string{"GPU-a", "GPU-b"}, Sentence: "failed on m1: " + cause, Verdict: api.Resumed, Resumed: &api.CheckpointRef{Attempt: 1, Seq: 66, Token: token}},
-	}
+	d := shown{devices: []api.Device{{GPUs: []api.GPU{{UUID: "GPU-a"}, {UUID: "GPU-b", Index: 3}}}},
+		Experiment:  api.Experiment{Status: fsm.Failed, Message: cause},
+		Checkpoints: []api.Checkpoint{{Attempt: 1, Seq: 66, Token: token, Path: "checkpoints/last.pt"}},
+		Attempts: []api.Attempt{
+			{Number: 1, GPUs: []string{"GPU-b"}, Sentence: "failed on m1: " + cause},
+			{Number: 2, GPUs: []string{"GPU-a", "GPU-b"}, Sentence: "failed on m1: " + cause, Verdict: api.Resumed, Resumed: &api.CheckpointRef{Attempt: 1, Seq: 66, Token: token}},
+		}}
 	wantPrinted(t, func(ios *term.IO) error { return printDetail(ios, 7, shown{Detail: d.Detail}) },
 		"GPU-a GPU-b - - resumed from checkpoints/last.pt of attempt 1")
 	screen := &term.Buffer{Width: 200}

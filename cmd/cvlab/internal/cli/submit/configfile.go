@@ -84,7 +84,7 @@ func isProgram(runner, file string) error {
 // interpreter returns the program named in a script's shebang line: "/usr/bin/env -S python3 -u"
 // yields python3.
 func interpreter(line string) string {
-	for _, word := range strings.Fields(line) {
+	for word := range strings.FieldsSeq(line) {
 		if name := path.Base(word); name != "env" && !strings.HasPrefix(name, "-") {
 			return name
 		}

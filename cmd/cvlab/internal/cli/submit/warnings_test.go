@@ -41,7 +41,7 @@ func TestWarnOfDocker(t *testing.T) {
 
 func TestUndecidedDatasetsAreNamedWithSizesAndAFlag(t *testing.T) {
 	sized := func(ref string, bytes int64) *finddata.Dataset {
-		return &finddata.Dataset{Dataset: api.Dataset{Ref: ref, Versions: []api.DatasetVersion{{Bytes: bytes}}}}
+		return &finddata.Dataset{Ref: ref, Versions: []api.DatasetVersion{{Bytes: bytes}}}
 	}
 	var out strings.Builder
 	d := dataSearch{ios: &term.IO{Stderr: &out}, spec: &fsm.Spec{}}

@@ -139,7 +139,7 @@ func (a *Hook) withoutAccount(ctx context.Context, name string, id uint32) (*acc
 // Generated returns the account of a user without a Unix account.
 func (a *Hook) Generated(name string, id uint32) *account.Person {
 	home := a.generatedHome(id)
-	p := &account.Person{Account: account.Account{UID: id, GID: id, Groups: gpuGroups(), Umask: 0o022}, Name: name, Home: home, Shell: "/bin/sh"}
+	p := &account.Person{UID: id, GID: id, Groups: gpuGroups(), Umask: 0o022, Name: name, Home: home, Shell: "/bin/sh"}
 	if _, err := os.Stat("/bin/bash"); err == nil {
 		p.Shell = "/bin/bash"
 	}

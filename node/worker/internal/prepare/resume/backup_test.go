@@ -31,7 +31,7 @@ func outsideFile(t *testing.T, size int64) resume.File {
 	name := t.TempDir() + "/last.pt"
 	write(t, name, "x")
 	must(t, os.Truncate(name, size))
-	files, err := search(t.Context(), nil, resume.Search{Period: resume.Period{To: time.Now().Add(time.Hour)}, Declared: []string{name}})
+	files, err := search(t.Context(), nil, resume.Search{To: time.Now().Add(time.Hour), Declared: []string{name}})
 	must(t, err)
 	return files[0]
 }
@@ -115,7 +115,7 @@ func TestTheHomeDirectoryIsSearchedAfterLongWorkWithoutASave(t *testing.T) {
 		o.Job.Env = []string{"HOME=" + home}
 		res := &start{inputs: &runs.Inputs{}}
 		h := New(&hook.Node{Dirs: &layout.Layout{}}, nil, nil, nil)
-		risk := resume.Risk{Period: resume.Period{To: time.Now().Add(time.Hour)}, Worked: worked}
+		risk := resume.Risk{To: time.Now().Add(time.Hour), Worked: worked}
 		found := h.findOutside(t.Context(), o, risk, &resume.Checkpoints{}, res)
 		if (len(found) == 1 && found[0].Path == save) != want || (len(res.notes) == 1) != want {
 			t.Errorf("after %s: found %v, with the notes %v", worked, found, res.notes)
