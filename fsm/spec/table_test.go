@@ -284,10 +284,10 @@ func TestOptionsHaveLimits(t *testing.T) {
 
 func TestLauncherFollowsTheGPUs(t *testing.T) {
 	for text, want := range map[string]string{
-		"device: [0, 1]":                   "torchrun",
-		"device: 0":                        "none",
-		"cvlab: {gpus: 2, command: x}":     "none",
-		"cvlab: {gpus: 2, launcher: none}": "none",
+		"device: [0, 1]":                                     "torchrun",
+		"device: 0":                                          "none",
+		"cvlab: {gpus: 2, command: x}":                       "none",
+		"cvlab: {gpus: 2, launcher: none}":                   "none",
 		"cvlab: {gpus: 2, command: [x], launcher: torchrun}": "torchrun",
 	} {
 		made, err := parse(text, spec.Request{})

@@ -49,7 +49,7 @@ func (c *copier) serve() {
 func (c *copier) close() {
 	if c.calls != nil {
 		close(c.calls)
-		<-c.results
+		<-c.results //nolint:errcheck // it only waits until serve closes the channel
 	}
 }
 

@@ -89,7 +89,7 @@ func (l *link) writeContent(ctx context.Context, content []byte) error {
 	for part := range slices.Chunk(content, frameSize) {
 		kind := frameData
 		// S2 skips incompressible content at several GB/s, so no sample is needed.
-		l.out = s2.Encode(l.out[:cap(l.out)], part)
+		l.out = s2.Encode(l.out[:cap(l.out)], part) //nolint:staticcheck // peers read S2, not its successor
 		if len(l.out) < len(part)-len(part)/16 {
 			kind = frameS2
 			part = l.out

@@ -10,12 +10,12 @@ import (
 
 	"github.com/NVIDIA/go-nvml/pkg/nvml"
 	"github.com/NVIDIA/go-nvml/pkg/nvml/mock"
-	"github.com/NVIDIA/go-nvml/pkg/nvml/mock/dgxa100"
+	"github.com/NVIDIA/go-nvml/pkg/nvml/mock/server"
 	"github.com/google/go-cmp/cmp"
 )
 
 // tell makes a GPU return the given field values, and "not supported" for all other fields.
-func tell(d *dgxa100.Device, numbers map[uint32]uint64) {
+func tell(d *server.Device, numbers map[uint32]uint64) {
 	d.GetFieldValuesFunc = func(values []nvml.FieldValue) nvml.Return {
 		for i := range values {
 			n, known := numbers[values[i].FieldId]
@@ -31,7 +31,7 @@ func tell(d *dgxa100.Device, numbers map[uint32]uint64) {
 
 // divide puts a GPU into MIG mode with instances of the given sizes in GiB. Unprivileged accounts
 // then cannot read the memory of the physical GPU.
-func divide(d *dgxa100.Device, sizes ...uint64) {
+func divide(d *server.Device, sizes ...uint64) {
 	d.MigMode = nvml.DEVICE_MIG_ENABLE
 	breakMemory(d, nvml.ERROR_NO_PERMISSION)
 	d.GetMaxMigDeviceCountFunc = func() (int, nvml.Return) { return 7, nvml.SUCCESS }
@@ -42,7 +42,7 @@ func divide(d *dgxa100.Device, sizes ...uint64) {
 		return &mock.Device{
 			GetUUIDFunc: func() (string, nvml.Return) { return fmt.Sprintf("MIG-%d-%d", d.Index, i), nvml.SUCCESS },
 			GetNameFunc: func() (string, nvml.Return) {
-				return fmt.Sprintf("%s MIG %dg", d.Name, sizes[i]), nvml.SUCCESS
+				return fmt.Sprintf("%s MIG %dg", d.Config.Name, sizes[i]), nvml.SUCCESS
 			},
 			GetMemoryInfo_v2Func: func() (nvml.Memory_v2, nvml.Return) {
 				return nvml.Memory_v2{Total: sizes[i] * gib, Used: gib / 4}, nvml.SUCCESS
