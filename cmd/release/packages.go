@@ -16,7 +16,7 @@ import (
 
 // nfpm builds packages without the distributions' tools. It runs as a separate program to keep its
 // many dependencies out of this module.
-const nfpm = "github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.2"
+const nfpm = "github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.1"
 
 //go:embed package
 var packageFiles embed.FS
