@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// LeastMasked is the length of the shortest value that is masked. Shorter values would match
-// unrelated words and numbers.
+// LeastMasked is the length of the shortest value that is masked wherever it occurs. Shorter values
+// would match parts of unrelated words and numbers.
 const LeastMasked = 8
 
 const (
@@ -30,10 +30,15 @@ const (
 // Mask hides values in text, whether they are literal, escaped (see decoder) or in base64. It reads
 // the text once, however many values there are. The zero Mask hides nothing. A Mask is safe for
 // concurrent use.
-type Mask struct{ patterns *automaton }
+type Mask struct {
+	patterns *automaton
+	words    *[]string // a pointer keeps masks comparable
+	keys     bool
+}
 
 // NewMask returns a mask for values, for each of their lines, and for the strings in values that
-// are JSON documents.
+// are JSON documents. It hides a value that is shorter than LeastMasked only as a whole word, and
+// only if CanMask accepts it.
 func NewMask(values []string) Mask {
 	set := patternSet{}
 	for _, v := range values {
@@ -43,11 +48,26 @@ func NewMask(values []string) Mask {
 			set.addStrings(document)
 		}
 	}
-	if len(set) == 0 {
-		return Mask{}
+	var m Mask
+	if len(set) > 0 {
+		m.patterns = newAutomaton(slices.Sorted(maps.Keys(set)))
 	}
-	return Mask{newAutomaton(slices.Sorted(maps.Keys(set)))}
+	if words := shortWords(values); len(words) > 0 {
+		m.words = &words
+	}
+	return m
 }
+
+// WithKeys returns a mask that also hides keys of known forms, and the values that a dump of a
+// config gives to names such as api_key.
+func (m Mask) WithKeys() Mask {
+	m.keys = true
+	return m
+}
+
+// ForBinary returns a mask without the short values and the keys. In a checkpoint they would match
+// by chance, and corrupt it.
+func (m Mask) ForBinary() Mask { return Mask{patterns: m.patterns} }
 
 type patternSet map[string]struct{}
 
@@ -117,7 +137,10 @@ func (set patternSet) add(pattern string) {
 // Reach returns how many bytes of context before and after a part of a text must be masked with it
 // to hide values that cross its boundaries. It is 0 for a mask that hides nothing.
 func (m Mask) Reach() int {
-	if m.patterns == nil {
+	switch {
+	case m.keys:
+		return keyReach
+	case m == Mask{}:
 		return 0
 	}
 	return maxSpan + maxEscape
@@ -139,9 +162,9 @@ func (m Mask) Text(text string) string {
 	var b strings.Builder
 	done := 0
 	for _, s := range m.find([]byte(text), false) {
-		b.WriteString(text[done:s.from])
+		b.WriteString(text[done:s.From])
 		b.WriteString("***")
-		done = s.to
+		done = s.To
 	}
 	return b.String() + text[done:]
 }
@@ -155,7 +178,7 @@ func (m Mask) InPlaceFinal(text []byte) { overwrite(text, m.find(text, false)) }
 
 func overwrite(text []byte, found spans) {
 	for _, s := range found {
-		for i := s.from; i < s.to; i++ {
+		for i := s.From; i < s.To; i++ {
 			if text[i] != '\n' && text[i] != '\r' {
 				text[i] = '*'
 			}
@@ -163,25 +186,36 @@ func overwrite(text []byte, found spans) {
 	}
 }
 
-type span struct{ from, to int }
-
 // spans are sorted and disjoint.
-type spans []span
+type spans []Found
 
 // add merges in a span that ends after the start of every other span.
 func (all *spans) add(from, to int) {
 	kept := *all
-	for len(kept) > 0 && kept[len(kept)-1].to > from {
+	for len(kept) > 0 && kept[len(kept)-1].To > from {
 		last := kept[len(kept)-1]
-		from = min(from, last.from)
-		to = max(to, last.to)
+		from = min(from, last.From)
+		to = max(to, last.To)
 		kept = kept[:len(kept)-1]
 	}
-	*all = append(kept, span{from, to})
+	*all = append(kept, Found{From: from, To: to})
 }
 
-// find returns the spans of text that hold values.
+// find returns the spans of text that the mask hides.
 func (m Mask) find(text []byte, growing bool) spans {
+	found := m.findPatterns(text, growing)
+	if m.words != nil {
+		for _, word := range *m.words {
+			found = appendWord(found, text, []byte(word), growing)
+		}
+	}
+	if m.keys {
+		found = append(found, keysIn(text, growing, setting.isLeaked)...)
+	}
+	return Apart(found)
+}
+
+func (m Mask) findPatterns(text []byte, growing bool) spans {
 	if m.patterns == nil || len(text) == 0 {
 		return nil
 	}

@@ -10,7 +10,7 @@ import (
 
 func TestMask(t *testing.T) {
 	const key = "-----BEGIN PRIVATE KEY-----\nMIIEvQIBADANBg\nkqhkiG9w0BAQE\n-----END PRIVATE KEY-----\n"
-	m := NewMask([]string{"s3cret/value", "short", key})
+	m := NewMask([]string{"s3cret/value", "a", key})
 	for text, want := range map[string]string{
 		"key=s3cret/value lr=0.1": "key=*** lr=0.1",
 		"Authorization: " + base64.StdEncoding.EncodeToString([]byte("s3cret/value")): "Authorization: ***",
@@ -27,7 +27,7 @@ func TestMask(t *testing.T) {
 			t.Errorf("%q became %q", text, in)
 		}
 	}
-	if none := NewMask([]string{"short", ""}); none.Reach() != 0 || none.Text("short") != "short" {
+	if none := NewMask([]string{"256", ""}); none.Reach() != 0 || none.Text("256") != "256" {
 		t.Errorf("%+v", none)
 	}
 }

@@ -102,6 +102,29 @@ var ordinary = sync.OnceValue(func() *regexp.Regexp {
 		`|^#|^[~.]?\.?/|^\$|\$\{|\{\{|^\{[\w.-]+\}$|^[A-Z][A-Z0-9]*(_[A-Z0-9]+)+$|^\w+\(`)
 })
 
+// isOrdinary is ordinary for a value of any length. It tells a path from a key in base64 that starts
+// with a slash.
+func isOrdinary(value []byte) bool {
+	value = value[:min(len(value), maxBefore)]
+	isKey := len(value) >= 40 && base64Std.all(value) && upper.any(value) && isGenerated(value)
+	return !isKey && ordinary().Match(value)
+}
+
+// isGenerated is like random, but also accepts every long hexadecimal number, and rejects names
+// such as EfficientNetV2B0Large.
+func isGenerated(value []byte) bool {
+	if len(value) >= 32 && hexBytes.all(value) && !digits.all(value) {
+		return true
+	}
+	inWords := 0
+	for at, b := range value {
+		if n := lower.end(value[:min(len(value), at+16)], at+1) - at; upper[b] && n >= 3 {
+			inWords += n
+		}
+	}
+	return inWords*5 < len(value)*3 && random(string(value))
+}
+
 // random reports whether a value looks randomly generated: a long run of letters and digits that
 // alternate often.
 func random(value string) bool {

@@ -297,7 +297,8 @@ func requestTexts(r *Request) []*string {
 var hiddenPlaceholder = lazyregexp.New(hiddenValue + `_([0-9]+)_([0-9]+)`)
 
 // SecretValues returns the values to mask in the output of a spec's runs: the credentials that are
-// recognized in the spec, and the values of its other private variables.
+// recognized in the spec, and the values of its other private variables, except short ones such as
+// "cuda".
 func SecretValues(s *fsm.Spec) (credentials, others []string) {
 	for _, x := range Secrets(s) {
 		credentials = append(credentials, x.Text)
@@ -317,7 +318,7 @@ func SecretValues(s *fsm.Spec) (credentials, others []string) {
 		switch {
 		case credential.IsVariable(name, value):
 			credentials = append(credentials, value)
-		case isPrivate:
+		case isPrivate && len(value) >= credential.LeastMasked:
 			others = append(others, value)
 		}
 	}
