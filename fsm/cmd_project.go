@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"maps"
 
 	"github.com/deveronica/cvlab/fsm/message"
@@ -26,10 +27,12 @@ type Project struct {
 	Privacy
 }
 
-// Defaults are the options that a user's submissions to a project get unless they set them.
+// Defaults are a user's own settings in a project: the options that their submissions get unless
+// they set them, and whether the project's readers may read their code.
 type Defaults struct {
 	OnResume    string `json:"on_resume,omitempty"`
 	Environment string `json:"environment,omitempty"`
+	SharesCode  bool   `json:"shares_code,omitempty" since:"20"`
 }
 
 // Defaults returns a user's defaults for a project.
@@ -40,8 +43,8 @@ func (v View) Defaults(project, user string) Defaults {
 	return Defaults{}
 }
 
-// setDefaults changes those of a user's defaults that are not nil. "" and "auto" remove one.
-func (p *Project) setDefaults(user string, onResume, environment *string) {
+// setDefaults changes those of a user's defaults that c sets. "" and "auto" remove one.
+func (p *Project) setDefaults(user string, c *SetProject) {
 	value := func(old string, given *string) string {
 		switch {
 		case given == nil:
@@ -53,7 +56,7 @@ func (p *Project) setDefaults(user string, onResume, environment *string) {
 	}
 	all := map[string]Defaults{}
 	maps.Copy(all, p.Defaults)
-	all[user] = Defaults{value(all[user].OnResume, onResume), value(all[user].Environment, environment)}
+	all[user] = Defaults{value(all[user].OnResume, c.OnResume), value(all[user].Environment, c.Environment), *cmp.Or(c.ShareCode, new(all[user].SharesCode))}
 	if all[user] == (Defaults{}) {
 		delete(all, user)
 	}
@@ -71,9 +74,10 @@ type SetProject struct {
 	Tags   *[]string `json:"tags,omitempty"`
 	Notes  *string   `json:"notes,omitempty"`
 	Keep   *Keep     `json:"keep,omitempty" since:"6"`
-	// OnResume and Environment change the Defaults of the user who sends the command.
+	// OnResume, Environment and ShareCode change the Defaults of the user who sends the command.
 	OnResume    *string `json:"on_resume,omitempty" since:"18"`
 	Environment *string `json:"environment,omitempty" since:"18"`
+	ShareCode   *bool   `json:"share_code,omitempty" since:"20"`
 	// RemoveRules is applied before AddRules. MetricOfRule describes Metric.
 	AddRules     []string `json:"add_rules,omitempty" since:"18"`
 	RemoveRules  []string `json:"remove_rules,omitempty" since:"18"`
@@ -104,7 +108,7 @@ func (c *SetProject) apply(t *tx) Result {
 		}
 		p.Keep = *c.Keep
 	}
-	p.setDefaults(t.by, c.OnResume, c.Environment)
+	p.setDefaults(t.by, c)
 	scoring := p.Scoring()
 	if c.For != "" {
 		scoring = p.Own[c.For]
@@ -134,6 +138,9 @@ func (c *SetProject) apply(t *tx) Result {
 	p.setScoring(c.For, scoring)
 	t.resetKeepSince(&p, old)
 	t.put(&p)
+	if c.ShareCode != nil {
+		t.touchRuns(p.Name)
+	}
 	return ok()
 }
 

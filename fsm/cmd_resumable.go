@@ -267,7 +267,7 @@ func (t *tx) dropResumeRecordsOf(user string) {
 		}
 	}
 	for _, p := range projects {
-		p.setDefaults(user, new(""), new(""))
+		p.setDefaults(user, &SetProject{OnResume: new(""), Environment: new("")}) // shared code stays shared
 		t.put(&p)
 	}
 	for _, r := range slices.Collect(t.view().ResumeRecords(user)) {

@@ -106,6 +106,9 @@ func (t *tx) describeCommand(c Command, r Result) message.Message {
 		}
 		return message.New("state.audit_remove_secret", "secret", c.Secret.Name)
 	case *SetProject:
+		if c.ShareCode != nil && *c.ShareCode {
+			return message.New("state.audit_code_shared", "project", c.Name)
+		}
 		return message.New("state.audit_project", "project", c.Name)
 	case *SetReaders:
 		return c.describe(t.view())

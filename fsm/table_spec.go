@@ -74,6 +74,8 @@ type Spec struct {
 	CopyWithin *Duration `json:"copy_within,omitempty" since:"19"`
 	// Code names a shipped snapshot of the working tree; empty without one.
 	Code string `json:"code,omitempty"`
+	// BorrowedCode is set if Code is another user's. The run gets it without that user's credentials.
+	BorrowedCode bool `json:"borrowed_code,omitempty" since:"20"`
 	// CodeBytes is the space that a copy of the shipped code occupies, and CodeShared the part that
 	// it has in common with the user's previous snapshot.
 	CodeBytes  uint64 `json:"code_bytes,omitempty" since:"17"`

@@ -88,6 +88,7 @@ import (
 //	   an idempotency key identifies the client's request, whatever a node derives from it
 //	20 a metric has one name, which goals, searches, views and reports get in place of former ones;
 //	   retention gives notice when a run that is read again loses a metric;
+//	   users share their code in a project, and a run may borrow it;
 //	   an attempt records the optional inputs without which it may start
 const (
 	Oldest    = 1

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/deveronica/cvlab/fsm/credential"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
@@ -66,37 +67,33 @@ func (v View) Hides(experiment uint64) bool {
 	return e != nil && v.hides(e.User, e.Project)
 }
 
-// SubmissionsOfCode returns the first experiment of each submission that runs a code snapshot,
-// oldest first. It omits hidden submissions.
-func (v View) SubmissionsOfCode(digest string) []*Experiment {
-	var first []*Experiment
-	for _, b := range v.batches.all() {
-		if b.Spec.Code == digest && !v.Hides(b.ID) {
-			first = append(first, v.Experiment(b.ID))
-		}
+// redactEnd returns the message of another user's run without the names of a dataset's files, and
+// without keys. Runs before Version20 have stored their last line of output with them.
+func (v View) redactEnd(experiment uint64, m message.Message) message.Message {
+	if v.viewer == "" || m.IsZero() || v.experiments.get(experiment).User == v.viewer {
+		return m
 	}
-	return first
-}
-
-// HidesCode reports whether a code snapshot is used by hidden experiments and by no others.
-func (v View) HidesCode(digest string) (hidden bool) {
-	if !v.Restricted() {
-		return false
-	}
-	for _, b := range v.batches.all() {
-		if b.Spec.Code != digest {
-			continue
+	m = m.Rewrite(func(m message.Message) message.Message {
+		if disclosures.Of(m) == quotesDataset {
+			return m.Recode("layer.written", "dataset")
 		}
-		if !v.Hides(b.ID) {
-			return false
-		}
-		hidden = true
+		return m
+	})
+	if keys := (credential.Mask{}).WithKeys(); keys.Contains(m.AppendJSON(nil)) {
+		return message.Plain(keys.Text(m.String()))
 	}
-	return hidden
+	return m
 }
 
 func (v View) redactExperiment(e *Experiment) *Experiment {
-	if e == nil || !v.hides(e.User, e.Project) {
+	if e == nil {
+		return nil
+	}
+	if !v.hides(e.User, e.Project) {
+		if m := v.redactEnd(e.ID, e.Message); m != e.Message {
+			e = new(*e)
+			e.Message = m
+		}
 		return e
 	}
 	shown := &Experiment{
@@ -113,7 +110,7 @@ func (v View) redactExperiment(e *Experiment) *Experiment {
 }
 
 func (v View) redactExperiments(all iter.Seq[*Experiment]) iter.Seq[*Experiment] {
-	if !v.Restricted() {
+	if v.viewer == "" {
 		return all
 	}
 	return func(yield func(*Experiment) bool) {
@@ -132,7 +129,14 @@ func (v View) redactBatch(b *Batch) *Batch {
 }
 
 func (v View) redactAttempt(a *Attempt) *Attempt {
-	if a == nil || !v.Hides(a.Experiment) {
+	if a == nil {
+		return nil
+	}
+	if !v.Hides(a.Experiment) {
+		if m := v.redactEnd(a.Experiment, a.Message); m != a.Message {
+			a = new(*a)
+			a.Message = m
+		}
 		return a
 	}
 	shown := &Attempt{
@@ -218,20 +222,23 @@ func (v View) redactQueue(queue []*Queued) []*Queued {
 	return queue
 }
 
-// disclosure is what a message quotes from a run that it does not identify, and that may thus be
-// hidden.
+// disclosure is what a message quotes from a run or a dataset that may be hidden.
 type disclosure int
 
 const (
 	quotesPath disclosure = iota + 1
 	quotesOutput
 	quotesProgram
+	quotesDataset
 )
 
 var disclosures = message.Causes[disclosure]{
 	"state.checkpoint_path_outside": quotesPath,
 	"plan.fault_saying":             quotesOutput,
 	"plan.fault_of_program":         quotesProgram,
+	"layer.discarded":               quotesDataset,
+	"layer.moved":                   quotesDataset,
+	"layer.not_removed":             quotesDataset,
 }
 
 func (v View) redactAudited(a *Audited) *Audited {

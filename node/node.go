@@ -316,7 +316,8 @@ func (n *Node) openHandlers(context.Context) error {
 	n.peers = peer.NewClient(dial, logger.With("component", "peers"))
 	n.machines = &status.Machines{Member: n.member, Peers: n.peers, Logger: logger.With("component", "machines")}
 	n.vault = &vault.Vault{Key: n.sealed, Self: n.member.ID(), State: n.member.State(), Commit: n.member.Commit, Announce: n.member.Announce, Logger: logger.With("component", "secrets")}
-	n.gate = runaccess.New(n.archive, n.member.State().View, n.vault.Masked)
+	n.code = &codestore.Store{Dir: filepath.Join(n.o.DataDir, "uploads"), Trees: n.archive, View: n.member.State().View, Budget: n.budget, Logger: logger.With("component", "code")}
+	n.gate = runaccess.New(n.archive, n.code, n.member.State().View, n.vault.Masked)
 	n.notifier = notify.New(notify.Options{
 		Cluster: n.member, Health: n.machines.Health, Self: n.member.ID(), Open: n.vault.Open, Allow: n.o.NotifyAllow, URL: n.publicURL, Logger: logger.With("component", "notifications"),
 	})
@@ -335,7 +336,6 @@ func (n *Node) openHandlers(context.Context) error {
 		Telemetry: telemetry, Masks: n.gate.Masks, Local: n.archive, SQLite: mlflowdb.Read,
 	}
 	n.gpuLoads = &health.GPULoads{Self: n.member.ID(), State: n.member.State(), Reading: n.monitor.Reading, Peak: n.memory.Peak, Commit: n.member.Commit, Logger: logger.With("component", "GPU load")}
-	n.code = &codestore.Store{Dir: filepath.Join(n.o.DataDir, "uploads"), Trees: n.archive, View: n.member.State().View, Budget: n.budget, Logger: logger.With("component", "code")}
 	n.programs = upgrade.New(n.o.DataDir, n.o.Version, n.member, n.peers, logger.With("component", "upgrade"))
 	own := localtoken.Access(n.id.ID(), n.token)
 	n.kitInventory = &kit.Inventory{Kit: n.o.Kit, Self: n.member.ID(), View: n.member.State().View, Peers: n.peers, Logger: logger.With("component", "kit")}

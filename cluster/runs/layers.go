@@ -2,9 +2,12 @@ package runs
 
 import (
 	"encoding/json"
+	"fmt"
 	"maps"
 	"path"
 	"strings"
+
+	"github.com/deveronica/cvlab/fsm"
 )
 
 // These begin the names of the directories with what a run has written into its layers. The number
@@ -16,6 +19,12 @@ const (
 
 // InDataset reports whether a path of a run stands for one that the job has written in a dataset.
 func InDataset(name string) bool { return strings.HasPrefix(name, DatasetWrites) }
+
+// LongLayerName returns the directory, below DatasetWrites, of a dataset that has the name of
+// another input.
+func LongLayerName(in fsm.Input) string {
+	return fmt.Sprintf("%s-%s@%d", in.Dataset.Owner, in.Dataset.Name, in.Version)
+}
 
 // LayersFile is the file in a run's directory that holds its Layers. It lacks those that still
 // exist, which snapshots describe instead. The job can forge it.

@@ -147,10 +147,7 @@ func merged(old, before, with *fsm.Spec) fsm.Spec {
 
 // Private gives the names of the variables that a request gave beside its config, sorted: their values are shown to nobody.
 func Private(s *fsm.Spec) []string {
-	inConfig := map[string]string{}
-	if root, err := load(s.Config); err == nil {
-		inConfig = readBlock(root, &report{}).spec.Env
-	}
+	inConfig := envOf(s.Config)
 	var names []string
 	for _, name := range slices.Sorted(maps.Keys(s.Env)) {
 		if said, there := inConfig[name]; !there || said != s.Env[name] {
@@ -158,6 +155,22 @@ func Private(s *fsm.Spec) []string {
 		}
 	}
 	return names
+}
+
+// WithoutPrivate returns a spec that has only the variables of its config.
+func WithoutPrivate(s *fsm.Spec) *fsm.Spec {
+	own := *s
+	own.Env = envOf(s.Config)
+	return &own
+}
+
+// envOf returns the variables that a config sets.
+func envOf(config string) map[string]string {
+	root, err := load(config)
+	if err != nil {
+		return nil
+	}
+	return readBlock(root, &report{}).spec.Env
 }
 
 // WithCommand returns the spec of one experiment of a batch (ordinal from 0) with another command,

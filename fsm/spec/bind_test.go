@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/credential"
 	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/fsm/spec/internal/yamldoc"
 )
@@ -164,7 +165,7 @@ func TestReceivedIsBoundedAndHidesSecrets(t *testing.T) {
 	for i := range 1000 {
 		got.Parameters = append(got.Parameters, Parameter{Key: fmt.Sprint("key", i), Value: json.RawMessage("[1,\t2]")})
 	}
-	text := got.Encode(&fsm.Spec{Env: map[string]string{"MODE": "private-word"}})
+	text := got.Encode(credential.NewMask([]string{"private-word"}))
 	got = DecodeReceived(text)
 	if len(text) > fsm.MaxReceived || strings.Count(text, hiddenValue) != 4 || got.Find("x") != nil ||
 		unquoted(got.Find("eos-token").Value) != "</s>" || string(got.Find("key9").Value) != "[1,2]" {

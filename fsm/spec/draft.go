@@ -187,13 +187,6 @@ func inlineText(v *yamldoc.Value) string {
 // config. It omits a variable that the new config sets or changes, since the user's latest edit
 // must win.
 func KeptEnv(old *fsm.Spec, config string, names []string) map[string]string {
-	envOf := func(text string) map[string]string {
-		root, err := load(text)
-		if err != nil {
-			return nil
-		}
-		return readBlock(root, &report{}).spec.Env
-	}
 	before, now := envOf(old.Config), envOf(config)
 	kept := map[string]string{}
 	for _, name := range Private(old) {

@@ -31,12 +31,11 @@ type Parameter struct {
 const hiddenParameter = `"` + hiddenValue + `"`
 
 // Encode returns the form of fsm.Experiment.Received: the program, then a line of tab-separated
-// fields for each parameter that fits. It hides credentials and the private variables of s.
-func (r Received) Encode(s *fsm.Spec) string {
+// fields for each parameter that fits. It hides credentials, and values that a mask hides.
+func (r Received) Encode(mask credential.Mask) string {
 	if len(r.Parameters) == 0 || usertext.HasControl(r.Program) || len(r.Program) > MaxName {
 		return ""
 	}
-	mask := credential.NewMask(slices.Concat(SecretValues(s)))
 	var out strings.Builder
 	out.WriteString(r.Program)
 	for _, p := range r.Parameters {

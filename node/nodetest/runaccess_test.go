@@ -146,11 +146,20 @@ func ship(t *testing.T, c *client.Client, diff string, files map[string]string) 
 // wantNoMarker fails if data contains a marker verbatim, in base64, or in a ZIP archive.
 func wantNoMarker(t *testing.T, what string, data []byte) {
 	t.Helper()
+	all := unpacked(t, what, data)
+	if i := bytes.Index(all, []byte(marker)); i >= 0 {
+		t.Errorf("%s leaks: %q", what, all[max(0, i-60):min(len(all), i+40)])
+	}
+}
+
+// unpacked returns data followed by what it has in base64 or in a ZIP archive.
+func unpacked(t *testing.T, what string, data []byte) []byte {
+	t.Helper()
 	all := slices.Clone(data)
 	for _, word := range regexp.MustCompile(`[\w+/-]{12,}`).FindAll(data, -1) {
 		// Most words are not base64.
 		decoded, _ := base64.RawURLEncoding.DecodeString(strings.NewReplacer("+", "-", "/", "_").Replace(string(word)))
-		all = append(all, decoded...)
+		all = append(append(all, '\n'), decoded...)
 	}
 	if z, err := zip.NewReader(bytes.NewReader(data), int64(len(data))); err == nil {
 		for _, f := range z.File {
@@ -158,12 +167,10 @@ func wantNoMarker(t *testing.T, what string, data []byte) {
 			if err != nil {
 				t.Errorf("%s: %v", what, err)
 			}
-			all = append(all, content...)
+			all = append(append(all, '\n'), content...)
 		}
 	}
-	if i := bytes.Index(all, []byte(marker)); i >= 0 {
-		t.Errorf("%s leaks: %q", what, all[max(0, i-60):min(len(all), i+40)])
-	}
+	return all
 }
 
 func unzip(f *zip.File) ([]byte, error) {
@@ -182,6 +189,8 @@ type visitor struct {
 	files []string
 	// served counts the successful responses of each route or option.
 	served map[string]int
+	// inspect is called with each response, and with the output of each job.
+	inspect func(what string, data []byte)
 }
 
 func (p visitor) try(name, method, request string) {
@@ -195,7 +204,7 @@ func (p visitor) try(name, method, request string) {
 	request = p.fill.Replace(request)
 	path, body, _ := strings.Cut(request, " ")
 	status, response := p.request(method, path, body)
-	if wantNoMarker(p.t, request, bytes.ReplaceAll(response, []byte(path), nil)); status >= 500 {
+	if p.inspect(request, bytes.ReplaceAll(response, []byte(path), nil)); status >= 500 {
 		p.t.Errorf("%s: %d %s", request, status, response)
 	}
 	if status/100 != 2 {
@@ -217,13 +226,13 @@ func (p visitor) try(name, method, request string) {
 	if more.URL != "" {
 		p.try(name, "GET", more.URL)
 	}
-	if status == http.StatusCreated { // read it unmasked, as the job itself could
+	if status == http.StatusCreated && len(more.Experiments) > 0 { // read it unmasked, as the job itself could
 		a := p.await(more.Experiments[0].ID).Attempts[0]
 		output, err := os.ReadFile(filepath.Join(p.m.DataDir(), "attempts", a.Token.String(), "out.log"))
 		if err != nil && a.Class != fsm.ClassStartFailed {
 			p.t.Error(err)
 		}
-		wantNoMarker(p.t, "the job of "+request, output)
+		p.inspect("the job of "+request, output)
 	}
 }
 
@@ -253,7 +262,7 @@ func (p visitor) callTools(id, other uint64) {
 				p.t.Fatal(err)
 			}
 			body := call("tools/call", string(params))
-			if wantNoMarker(p.t, "the tool "+tool.Name, body); bytes.Contains(body, []byte("key=***")) {
+			if p.inspect("the tool "+tool.Name, body); bytes.Contains(body, []byte("key=***")) {
 				p.served["POST /api/mcp"]++
 			}
 			if arguments["path"] == nil {
@@ -337,7 +346,7 @@ func TestNoPathLeaksARunsSecrets(t *testing.T) {
 		shell.ID: {".cvlab/out.log"},
 	} {
 		p := visitor{bob, strings.NewReplacer("{id}", fmt.Sprint(id), "{other}", fmt.Sprint(other.ID), "{code}", code, "{report}", fmt.Sprint(report.ID),
-			"{hidden}", regexp.MustCompile(`hidden_value_\w+`).FindString(run.Config)), files, served}
+			"{hidden}", regexp.MustCompile(`hidden_value_\w+`).FindString(run.Config)), files, served, func(what string, data []byte) { wantNoMarker(t, what, data) }}
 		for route, requests := range routesWithRunBytes() {
 			for _, request := range requests {
 				p.try(route, strings.Fields(route)[0], request)

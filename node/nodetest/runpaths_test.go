@@ -42,6 +42,7 @@ func routesWithRunBytes() map[string][]string {
 		"GET /api/results":                     {"/api/results?id={id}&points=5&analysis=1"},
 		"GET /api/table":                       {"/api/table?id={id}&format=csv"},
 		"GET /api/code/{digest}":               {"/api/code/{code}"},
+		"GET /api/code/{digest}/files/{path}":  {"/api/code/{code}/files/{file}"},
 		"GET /api/projects/{name}":             {"/api/projects/default"},
 		"GET /api/projects/{name}/experiments": {"/api/projects/default/experiments"},
 		"GET /api/runs/{name}/{run}/metrics":   {"/api/runs/default/{id}/metrics"},

@@ -13,7 +13,6 @@ import (
 	"github.com/deveronica/cvlab/node/worker/internal/outcome"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/accounts"
-	"github.com/deveronica/cvlab/node/worker/internal/prepare/code"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/environment"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 )
@@ -30,8 +29,6 @@ type (
 const (
 	// DefaultEnvironment names the Python environment of commands that specify none.
 	DefaultEnvironment = environment.DefaultEnvironment
-	// CodeList is the path of the file list in a shipped tree.
-	CodeList = code.CodeList
 	// RunsDir, PeopleDir and PythonDir are the parts of the data directory that users' runs access.
 	RunsDir, PeopleDir, PythonDir = layout.RunsDir, layout.PeopleDir, layout.PythonDir
 )

@@ -17,7 +17,7 @@ import (
 type reporter struct {
 	replica   *replica.Replica
 	orphans   *orphanHandler
-	masks     *runaccess.MaskCache
+	masks     func(*fsm.Experiment) (runaccess.Masks, error)
 	logPath   func(token string) string
 	metrics   func(ctx context.Context, token fsm.Token, class fsm.Class) *fsm.Results // Options.Results
 	errorTail func(ctx context.Context, token fsm.Token, size int64) []byte            // Options.ErrorTail
@@ -94,7 +94,7 @@ func (rp *reporter) maskedOutput(token fsm.Token, from func(size int64) int64) [
 	if e == nil || v.Spec(e).Interactive {
 		return nil
 	}
-	masks, err := rp.masks.Of(v, e)
+	masks, err := rp.masks(e)
 	if err != nil {
 		rp.logger.Warn("omitting the output tail from the report", "token", token.String(), "error", err)
 		return nil

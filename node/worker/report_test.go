@@ -73,7 +73,7 @@ func TestTailFailsClosed(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			tell(t, func(t *testing.T, l *lab) {
 				l.start()
-				l.worker.reporter.masks = runaccess.NewMaskCache(func(string, string) (map[string]string, error) { return nil, c.sealed })
+				l.worker.reporter.masks = runaccess.New(nil, nil, l.worker.replica.View, func(string, string) (map[string]string, error) { return nil, c.sealed }).Masks
 				if c.lags {
 					l.member.lag()
 				}

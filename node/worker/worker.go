@@ -81,8 +81,8 @@ type Options struct {
 	BootID string
 	// Jobs describes what this machine provides to its jobs.
 	Jobs JobConfig
-	// Masked provides the secrets to mask in the output that is reported. It may be nil.
-	Masked runaccess.Secrets
+	// Masks returns the masks for the output that is reported. By default they have no stored secrets.
+	Masks func(*fsm.Experiment) (runaccess.Masks, error)
 	// KitFailed is called when the kit has turned out not to start any more; nil for nobody.
 	KitFailed func()
 	// Renewals and Fences keep the leases; without Renewals there are none.
@@ -152,6 +152,9 @@ type Worker struct {
 
 // New makes a Worker; it does nothing before Run.
 func New(o Options) *Worker {
+	if o.Masks == nil {
+		o.Masks = runaccess.New(nil, nil, func() fsm.View { return o.Cluster.State().View() }, nil).Masks
+	}
 	if o.Boottime == nil {
 		o.Boottime = executor.Boottime
 	}
@@ -174,7 +177,7 @@ func New(o Options) *Worker {
 		stopper: &stopper{replica: r, processes: o.Processes, pauser: pauses, logger: o.Logger},
 		pauser:  pauses,
 		reporter: &reporter{
-			replica: r, orphans: orphans, masks: runaccess.NewMaskCache(o.Masked), logPath: logPath,
+			replica: r, orphans: orphans, masks: o.Masks, logPath: logPath,
 			metrics: o.Results, errorTail: o.ErrorTail, logTail: o.LogTail, gpuLoad: o.GPULoad, at: o.At, logger: o.Logger,
 		},
 	}

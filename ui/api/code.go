@@ -20,7 +20,7 @@ type CodeSnapshot struct {
 	Changed int        `json:"changed"`
 	Diff    string     `json:"diff"`
 	Files   []CodeFile `json:"files"` // sorted by path
-	// Owner is who has shipped files that hold credentials, which others do not get, or the same tree as a private project has. The server says it.
+	// Owner is the user who has shipped it. The server sets it.
 	Owner string `json:"owner,omitempty"`
 }
 

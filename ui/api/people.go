@@ -289,6 +289,8 @@ type Project struct {
 	Private bool     `json:"private"`
 	Readers []string `json:"readers"`
 	Owner   string   `json:"owner"`
+	// SharesCode is set if the caller has shared their code with the project's readers.
+	SharesCode bool `json:"shares_code,omitempty"`
 	// OnResume and Environment are the caller's own defaults of these options.
 	OnResume    string `json:"on_resume,omitempty"`
 	Environment string `json:"environment,omitempty"`
@@ -354,6 +356,8 @@ type ProjectPatch struct {
 	// a metric, that of the first rule becomes the goal.
 	AddRules    *[]string `json:"add_rules,omitempty"`
 	RemoveRules *[]string `json:"remove_rules,omitempty"`
+	// ShareCode lets the project's readers read the code and inputs of all the caller's runs in it.
+	ShareCode *bool `json:"share_code,omitempty"`
 	// OnResume and Environment are the caller's own defaults for later submissions. auto removes one.
 	OnResume    *string `json:"on_resume,omitempty"`
 	Environment *string `json:"environment,omitempty"`

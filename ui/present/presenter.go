@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/credential"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/ui/api"
@@ -93,12 +94,15 @@ func (s *Presenter) batch(id uint64) *fsm.Batch {
 	return b
 }
 
-// Spec returns an experiment's spec as all users may see it, with placeholders for secrets. For
-// uses other than display, get the real spec from the View.
+// Spec returns an experiment's spec as the view's user may see it, with placeholders for secrets.
+// For uses other than display, get the real spec from the View.
 func (s *Presenter) Spec(e *fsm.Experiment) *fsm.Spec {
 	shown, known := s.specs[e.Batch]
 	if !known {
 		shown = spec.Hidden(&s.batch(e.Batch).Spec, e.Batch)
+		if s.View.HidesCode(s.batch(e.Batch)) {
+			shown.Script, shown.Stdin = "", ""
+		}
 		s.specs[e.Batch] = shown
 	}
 	if !e.Edited() {
@@ -258,12 +262,12 @@ func StatusMessage(s fsm.Status) message.Message {
 }
 
 // tailOf returns the end of a failed run's output. Earlier releases stored it for interactive runs
-// too, whose transcripts are private.
+// too, whose transcripts are private, and did not mask keys by their form.
 func tailOf(e *fsm.Experiment, s *fsm.Spec) string {
 	if e.Results == nil || s.Interactive {
 		return ""
 	}
-	return e.Results.Tail
+	return credential.Mask{}.WithKeys().Text(e.Results.Tail)
 }
 
 // textOf returns the text that a free-text search scans.

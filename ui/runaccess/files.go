@@ -13,11 +13,13 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/cluster/runs/saves"
 	"github.com/deveronica/cvlab/executor/lib/outlog"
 	"github.com/deveronica/cvlab/fsm/credential"
 )
 
-// List implements Source. It omits the input manifest, and files that are denied by name.
+// List implements Source. It omits the input manifest, and files that are denied, except by their
+// content.
 func (f Files) List(ctx context.Context, run runs.Ref, after string, limit int) (runs.Page, error) {
 	g, err := f.grant(run.Experiment)
 	if err != nil {
@@ -28,7 +30,8 @@ func (f Files) List(ctx context.Context, run runs.Ref, after string, limit int) 
 	length := func() int { return len(page.Files) + len(page.Links) + len(page.Missing) }
 	appendAllowed := func(list, files []runs.File) []runs.File {
 		for _, file := range files {
-			if g.check(file.Path) == nil && !strings.HasPrefix(file.Path, runs.InputsFile) {
+			isCandidate := f.allCheckpoints && runs.InDataset(file.Path) && saves.IsCheckpoint(file.Path)
+			if (isCandidate || g.checkFile(file) == nil) && !strings.HasPrefix(file.Path, runs.InputsFile) {
 				list = append(list, file)
 			} else {
 				hidden = true
@@ -63,16 +66,16 @@ func (f Files) List(ctx context.Context, run runs.Ref, after string, limit int) 
 			}
 		}
 		for _, link := range more.Links {
-			if g.check(link.Path) == nil && g.check(link.Target) == nil {
+			if g.checkFile(link.File) == nil && g.check(link.Target) == nil {
 				page.Links = append(page.Links, link)
 			} else {
 				hidden = true
 			}
 		}
-		// The cursor is the last name, so a page must not end at a secret name. Nor may the page
+		// The cursor is the last name, so a page must not end at a private name. Nor may the page
 		// length reveal where such a name sorts.
 		last, _ := base64.RawURLEncoding.DecodeString(page.Next)
-		if page.Next == "" || (!g.names.Contains(last) && (!hidden || length() >= limit)) {
+		if page.Next == "" || (!errors.Is(g.check(string(last)), ErrDenied) && (!hidden || length() >= limit)) {
 			return page, nil
 		}
 	}
@@ -122,9 +125,14 @@ func (f Files) Open(ctx context.Context, run runs.Ref, name string) (*runs.Reade
 // binaryProbe is the number of bytes searched for a NUL byte to distinguish binary data from text.
 const binaryProbe = 8000
 
-// inspect denies access to a file that contains credentials, and selects the mask for any other
+func isBinary(head []byte) bool { return bytes.IndexByte(head[:min(len(head), binaryProbe)], 0) >= 0 }
+
+// inspect denies access to an input or a file that contains credentials, and selects the mask for any other
 // file.
 func (g *grant) inspect(run runs.Ref, name string, file *runs.Reader) (*maskedFile, error) {
+	if err := g.checkFile(runs.File{Path: name, Modified: file.Modified}); err != nil {
+		return nil, err
+	}
 	if name == runs.Output || name == previousDir+runs.Output { // a killed job may have printed half a secret
 		return &maskedFile{mask: g.output, growing: true}, nil
 	}
@@ -138,12 +146,12 @@ func (g *grant) inspect(run runs.Ref, name string, file *runs.Reader) (*maskedFi
 	}
 	head := make([]byte, min(file.Size, size))
 	if err := readAt(file, head, 0); err != nil {
-		return nil, fmt.Errorf("read %s: %w", g.names.Text(name), err)
+		return nil, fmt.Errorf("read %s: %w", g.binary.Text(name), err)
 	}
 	if slices.ContainsFunc(suspects, func(o origin) bool { return credential.InFile(o.name, head) }) {
 		return nil, g.holdsCredentials(name)
 	}
-	if bytes.IndexByte(head[:min(len(head), binaryProbe)], 0) >= 0 {
+	if isBinary(head) {
 		return &maskedFile{mask: g.binary}, nil
 	}
 	a := g.view.Attempt(run.Token)

@@ -2,18 +2,15 @@ package runaccess
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
-	"path"
-	"strings"
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/credential"
-	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/ui/api"
 )
 
 var (
@@ -21,6 +18,8 @@ var (
 	ErrDenied = errors.New("access denied")
 	// ErrSealed means that this node cannot decrypt, and so cannot mask, a secret of the run.
 	ErrSealed = errors.New("a secret of the run cannot be masked on this node")
+	// ErrNoCode means that a run's shipped code is unavailable, so its private parts are unknown.
+	ErrNoCode = errors.New("the code of the run is unavailable")
 )
 
 // Source lists and opens the files of runs. Paths are relative to the run directory and satisfy
@@ -54,18 +53,22 @@ type Store interface {
 // Gate provides a Store's files, filtered and masked for each reader. It is safe for concurrent
 // use.
 type Gate struct {
-	store Store
-	view  func() fsm.View
-	masks *MaskCache
+	store   Store
+	view    func() fsm.View
+	masks   *maskCache
+	shipped *shippedCache
 }
 
-// New returns a gate for store. view returns the current, unrestricted state.
-func New(store Store, view func() fsm.View, secrets Secrets) *Gate {
-	return &Gate{store: lossReporter{store, view}, view: view, masks: NewMaskCache(secrets)}
+// New returns a gate for store. view returns the current, unrestricted state. code and secrets may
+// be nil if none are stored.
+func New(store Store, code CodeStore, view func() fsm.View, secrets Secrets) *Gate {
+	shipped := &shippedCache{store: code}
+	masks := &maskCache{secrets: secrets, shipped: shipped, bySubmission: map[maskKey]Masks{}, byValues: map[[sha256.Size]byte]credential.Mask{}}
+	return &Gate{store: lossReporter{store, view}, view: view, masks: masks, shipped: shipped}
 }
 
 // Masks returns the masks of an experiment, for masking text that is not in the store.
-func (g *Gate) Masks(e *fsm.Experiment) (Masks, error) { return g.masks.Of(g.view(), e) }
+func (g *Gate) Masks(e *fsm.Experiment) (Masks, error) { return g.masks.of(g.view(), e, true) }
 
 type readerKind int
 
@@ -83,6 +86,8 @@ type Files struct {
 	kind  readerKind
 	user  string
 	admin bool
+	// allCheckpoints is set by WithAllCheckpoints.
+	allCheckpoints bool
 }
 
 // ForUser returns the files that a caller of the API may read.
@@ -95,21 +100,28 @@ func (g *Gate) ForUser(user string, admin bool) Files {
 // run.
 func (g *Gate) ForJob(user string) Files { return Files{gate: g, kind: jobReader, user: user} }
 
-// Shared returns the files used to derive data for all readers of a run, such as metrics and media
-// listings. Code that serves this data must check that the caller may read the run's project.
+// Shared returns the files used to derive data for all readers of a run, such as metrics. Code
+// that serves this data must check that the caller may read the run's project.
 func (g *Gate) Shared() Files { return Files{gate: g, kind: sharedReader} }
+
+// WithAllCheckpoints returns files whose listings include the checkpoints in datasets that the reader
+// may not use. Without them, another checkpoint would silently become the best.
+func (f Files) WithAllCheckpoints() Files {
+	f.allCheckpoints = true
+	return f
+}
 
 // grant describes a reader's access to one experiment.
 type grant struct {
+	Files
 	view       fsm.View
 	experiment *fsm.Experiment
 	// privileged is set for the owner and for administrators, who may read every file.
-	privileged   bool
-	derives      bool // the reader is Gate.Shared
-	names        credential.Mask
-	output       credential.Mask
-	text, binary credential.Mask
-	lost         []*fsm.Secret // see Masks
+	privileged bool
+	// binary also applies to the names of files.
+	output, text, binary credential.Mask
+	lost                 []*fsm.Secret    // see Masks
+	codeOf               map[uint64]error // the results of checkCode, by batch
 }
 
 func (f Files) grant(experiment uint64) (*grant, error) {
@@ -119,14 +131,15 @@ func (f Files) grant(experiment uint64) (*grant, error) {
 		return nil, fmt.Errorf("experiment %d: %w", experiment, fs.ErrNotExist)
 	}
 	owner := f.kind != sharedReader && f.user == e.User
-	g := &grant{view: v, experiment: e, privileged: owner || f.admin, derives: f.kind == sharedReader}
+	g := &grant{Files: f, view: v, experiment: e, privileged: owner || f.admin, codeOf: map[uint64]error{}}
 	if owner && f.kind == jobReader {
 		return g, nil
 	}
 	if !g.privileged && !f.readsProject(v, e) {
-		return nil, message.Err("api.run_private", "experiment", e.ID, "user", e.User).Because(ErrDenied)
+		return nil, errRunPrivate(e)
 	}
-	m, err := f.gate.masks.Of(v, e)
+	// Only other users depend on the code being available.
+	m, err := f.gate.masks.of(v, e, !g.privileged && f.kind != sharedReader)
 	g.lost = m.lost
 	switch {
 	case owner:
@@ -134,17 +147,13 @@ func (f Files) grant(experiment uint64) (*grant, error) {
 	case f.admin:
 		g.output = m.All
 	case f.kind == sharedReader: // a secret lost in a restore must not hide the curves
-		g.names = m.Credentials
-		g.output = m.Credentials
-		g.text = m.Credentials
-		g.binary = m.Credentials
+		g.output, g.text, g.binary = m.Credentials, m.Credentials, m.Credentials.ForBinary()
 	case err != nil:
 		return nil, err
+	case f.kind == projectReader: // keys of known forms are masked in any cluster
+		g.output, g.text, g.binary = m.known, m.known, m.Credentials.ForBinary()
 	default:
-		g.names = m.Credentials
-		g.output = m.All
-		g.text = m.All
-		g.binary = m.Credentials
+		g.output, g.text, g.binary = m.All, m.All, m.Credentials.ForBinary()
 	}
 	return g, nil
 }
@@ -162,108 +171,4 @@ func (f Files) readsProject(v fsm.View, e *fsm.Experiment) bool {
 		}
 	}
 	return false
-}
-
-// Check returns an error if a file would be denied by name. The file need not exist.
-func (f Files) Check(experiment uint64, name string) error {
-	g, err := f.grant(experiment)
-	if err != nil {
-		return err
-	}
-	return g.check(name)
-}
-
-func (g *grant) check(name string) error {
-	if !fs.ValidPath(name) { // the rules below compare names
-		return fmt.Errorf("read %q: %w", name, fs.ErrNotExist)
-	}
-	if g.privileged {
-		return nil
-	}
-	for _, o := range g.origins(name) {
-		if isOutput(o.name) && g.view.Spec(o.experiment).Interactive {
-			return message.Err("api.transcript_private", "experiment", o.experiment.ID, "user", o.experiment.User).Because(ErrDenied)
-		}
-		if !g.derives && g.withholds(o) {
-			return errWithheld(o.experiment)
-		}
-		if runs.IsBackup(o.name) {
-			return message.Err("api.backup_private", "user", o.experiment.User).Because(ErrDenied)
-		}
-		// While a run is open, its copy of the code includes git data and the file list, which may
-		// reveal such files.
-		if credential.IsFile(o.name) || strings.HasPrefix(o.name, codeDir+".git/") || strings.HasPrefix(o.name, codeDir+api.CodeOwnFiles) {
-			return g.holdsCredentials(name)
-		}
-	}
-	// The manifest has the names of all inputs, and is compressed, so they cannot be masked.
-	if !g.derives && strings.HasPrefix(name, runs.InputsFile) {
-		return g.holdsCredentials(name)
-	}
-	if name != runs.Output && g.names.Contains([]byte(name)) {
-		return g.holdsCredentials(name)
-	}
-	return nil
-}
-
-func isOutput(name string) bool { return name == runs.Output || name == runs.OutputTimes }
-
-func (g *grant) holdsCredentials(name string) error {
-	return message.Err("api.file_private", "file", message.Clip(g.names.Text(name), 100), "user", g.experiment.User).Because(ErrDenied)
-}
-
-// codeDir is the directory that contains a run's shipped code.
-const codeDir = "code/"
-
-// previousDir holds the older versions of missing files, which are as private as those files.
-const previousDir = runs.Records + "/previous/"
-
-// origin is a name that a file has, or had before --file copied it.
-type origin struct {
-	experiment *fsm.Experiment
-	name       string
-}
-
-// placesOf returns where --file may have put a copy named name, given a file of the run. A run with
-// shipped code may start in any subdirectory of it.
-func placesOf(name, file string) []string {
-	places := []string{name}
-	for dir := path.Dir(file); strings.HasPrefix(dir+"/", codeDir); dir = path.Dir(dir) {
-		places = append(places, dir+"/"+name)
-	}
-	return places
-}
-
-// maxOrigins bounds the search through copies of copies.
-const maxOrigins = 64
-
-// origins returns a file's own name and its names in earlier runs, because a copy is as private as
-// its source.
-func (g *grant) origins(name string) []origin {
-	all := []origin{{g.experiment, name}}
-	for i := 0; i < len(all) && len(all) < maxOrigins; i++ {
-		if current, ok := strings.CutPrefix(all[i].name, previousDir); ok {
-			all = append(all, origin{all[i].experiment, current})
-			continue
-		}
-		s := g.view.Spec(all[i].experiment)
-		if source := g.view.Experiment(s.Like); source != nil {
-			all = append(all, origin{source, all[i].name})
-		}
-		if last := g.view.Continued(all[i].experiment); last != nil && !isOutput(all[i].name) {
-			all = append(all, origin{g.view.Experiment(last.Experiment), all[i].name})
-		}
-		for _, f := range s.Files {
-			for _, place := range placesOf(f.Name, all[i].name) {
-				rest, ok := strings.CutPrefix(all[i].name, place)
-				if !ok || (rest != "" && rest[0] != '/') {
-					continue
-				}
-				if source := g.view.Experiment(f.Experiment); source != nil {
-					all = append(all, origin{source, path.Join(f.Path, rest)})
-				}
-			}
-		}
-	}
-	return all
 }

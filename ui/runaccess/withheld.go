@@ -45,17 +45,33 @@ func errWithheld(e *fsm.Experiment) error {
 	return message.Err("import.withheld", "experiment", e.ID, "user", e.User).Because(ErrDenied)
 }
 
-// CodeMasks is like Masks, but fails if the experiment's code is withheld from other users.
-func (g *Gate) CodeMasks(e *fsm.Experiment) (Masks, error) {
-	m, err := g.Masks(e)
-	if err == nil && withheld(g.view(), e, m.lost).Code {
-		err = errWithheld(e)
+// SharesCode reports whether the code of a run, as the reader gets it, has none of the secrets that
+// only this cluster knows.
+func (c *Code) SharesCode(ctx context.Context, e *fsm.Experiment) bool {
+	v := c.gate.view()
+	m, err := c.gate.masks.of(v, e, false)
+	if err != nil || withheld(v, e, m.lost).Code {
+		return false
 	}
-	return m, err
+	if c.Borrowed || m.Credentials.Reach() == 0 {
+		return true
+	}
+	hasSecret := func(f api.CodeFile) bool {
+		if named := m.Credentials.Contains([]byte(f.Path + "\n" + f.Link)); named || f.Link != "" {
+			return named
+		}
+		content, err := c.Open(ctx, f)
+		if err != nil {
+			return true
+		}
+		defer content.Close()
+		return !isClean(content, f.Size, m.Credentials)
+	}
+	return !m.Credentials.Contains([]byte(c.Snapshot.Diff)) && !slices.ContainsFunc(c.Snapshot.Files, hasSecret)
 }
 
 func (g *grant) allowsLink(name, target string) bool {
-	return g.check(name) == nil && !g.names.Contains([]byte(target))
+	return g.check(name) == nil && !g.binary.Contains([]byte(target))
 }
 
 // Shares reports whether every reader of the project may see a file as f reads it, or else a link
@@ -74,11 +90,11 @@ func (f Files) Shares(ctx context.Context, run runs.Ref, name, target string) bo
 	}
 	defer file.Close()
 	masked, err := g.inspect(run, name, file)
-	return err == nil && ctx.Err() == nil && IsClean(file, file.Size, masked.mask)
+	return err == nil && ctx.Err() == nil && isClean(file, file.Size, masked.mask)
 }
 
-// IsClean reports whether a file could be read, and contains nothing that a mask hides.
-func IsClean(file io.Reader, size int64, mask credential.Mask) bool {
+// isClean reports whether a file could be read, and contains nothing that a mask hides.
+func isClean(file io.Reader, size int64, mask credential.Mask) bool {
 	if mask.Reach() == 0 {
 		return true
 	}

@@ -13,12 +13,12 @@ func TestIsCleanFindsASecretAcrossReads(t *testing.T) {
 	for _, before := range []int{0, readAhead - 5, readAhead + mask.Reach() - 5, 2 * readAhead} {
 		for end, want := range map[string]bool{secret: false, "ordinary": true} {
 			text := strings.Repeat("x", before) + end
-			if got := IsClean(strings.NewReader(text), int64(len(text)), mask); got != want {
+			if got := isClean(strings.NewReader(text), int64(len(text)), mask); got != want {
 				t.Errorf("with %q after %d bytes, IsClean = %v", end, before, got)
 			}
 		}
 	}
-	if IsClean(strings.NewReader("cut off"), 100, mask) {
+	if isClean(strings.NewReader("cut off"), 100, mask) {
 		t.Error("a file that cannot be read to its end is clean")
 	}
 }

@@ -96,6 +96,7 @@ func (s *Server) routes() []route {
 		{method: "POST", path: api.CodePath, role: fsm.Member, handle: s.code.Put, stream: true, summary: "Store a code snapshot, or list the files that must be uploaded first", in: api.CodeSnapshot{}, out: api.CodeShipped{}},
 		{method: "POST", path: api.CodeFilesPath, role: fsm.Member, handle: s.code.PutFiles, stream: true, summary: "Upload code files as a tar archive; each entry is named SHA256, or SHA256@OFFSET to resume an upload", out: api.MessageAnswer{}},
 		{method: "GET", path: "/api/code/{digest}", role: fsm.Viewer, handle: s.code.Get, summary: "Get a code snapshot: its commit, uncommitted changes and files", out: api.CodeSnapshot{}},
+		{method: "GET", path: "/api/code/{digest}/files/{path:(?s:.+)}", role: fsm.Viewer, handle: s.code.GetFile, stream: true, summary: "Download one file of a code snapshot"},
 		{method: "GET", path: "/api/sweeps", role: fsm.Viewer, handle: s.results.ListSweeps, summary: "List sweeps with their progress, best result and time left, newest first", out: api.SweepsAnswer{}, query: []string{"project", "user", "active"}},
 		{method: "GET", path: "/api/sweeps/{id:[0-9]+}", role: fsm.Viewer, handle: s.results.Sweep, summary: "Get a sweep by the ID of any of its experiments", out: api.Sweep{}},
 		{method: "GET", path: "/api/results", role: fsm.Viewer, handle: s.results.Table, summary: "List experiments with their hyperparameters and results, best first; optionally with an analysis and initial curves", out: api.ResultTable{},

@@ -166,7 +166,7 @@ func (s *Server) wire(o Options) {
 	if o.Secrets != nil {
 		secretValues = o.Secrets.Masked
 	}
-	gate := runaccess.New(o.Runs, func() fsm.View { return o.Cluster.State().View() }, secretValues)
+	gate := runaccess.New(o.Runs, o.Code, func() fsm.View { return o.Cluster.State().View() }, secretValues)
 	base := s.Base
 	status := live.New(s.Base, o.Machines, o.Charts)
 

@@ -12,6 +12,9 @@ import (
 // Reserved names in a tree of shipped code. The CLI adds them, and each machine turns them into the
 // files that a run sees.
 const (
+	// List is the file that lists the others, and says from which commit they come. Links that lead
+	// out of the tree are only there.
+	List = ".cvlab/code.json"
 	// EmptyFile is the placeholder in an empty directory.
 	EmptyFile = ".cvlab-empty"
 	// GitDir becomes .git in a run's copy.

@@ -29,7 +29,6 @@ import (
 	"github.com/deveronica/cvlab/fsm/lib/bytesize"
 	"github.com/deveronica/cvlab/fsm/lib/codepath"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/node/worker"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -174,14 +173,14 @@ func (c *Store) Keep(ctx context.Context, s api.CodeSnapshot) (string, error) {
 func (c *Store) tree(s api.CodeSnapshot, list []byte) iter.Seq2[archive.TreeFile, error] {
 	return func(yield func(archive.TreeFile, error) bool) {
 		for _, f := range s.Files {
-			if f.Path == worker.CodeList || f.Link != "" && codepath.LeadsOut(f.Path, f.Link) {
+			if f.Path == codepath.List || f.Link != "" && codepath.LeadsOut(f.Path, f.Link) {
 				continue
 			}
 			if !c.yield(s, f, yield) {
 				return
 			}
 		}
-		yield(archive.TreeFile{Path: worker.CodeList, Mode: 0o644, Content: bytes.NewReader(list)}, nil)
+		yield(archive.TreeFile{Path: codepath.List, Mode: 0o644, Content: bytes.NewReader(list)}, nil)
 	}
 }
 
@@ -248,7 +247,7 @@ func (c *Store) tidy(ctx context.Context) {
 
 // Snapshot implements api.Code.
 func (c *Store) Snapshot(ctx context.Context, digest string) (*api.CodeSnapshot, error) {
-	list, err := c.File(ctx, digest, worker.CodeList)
+	list, err := c.File(ctx, digest, codepath.List)
 	if err != nil {
 		return nil, err
 	}

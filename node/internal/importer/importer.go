@@ -25,6 +25,7 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/credential"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/node/internal/codestore"
@@ -368,6 +369,7 @@ func (m *importing) command(ctx context.Context, a *importItem) *fsm.Import {
 	c := &fsm.Import{Node: m.Member.ID(), Origin: r.origin, Spec: r.spec(), StartedAt: r.started.UTC(), EndedAt: r.ended.UTC(), Class: r.class, Message: message.Plain(r.message)}
 	var err error
 	if x := r.export; x != nil {
+		c.Message = x.Run.Codes.Of("message", x.Run.Message) // its code tells which parts are private
 		c.Results = x.Results
 		c.User = x.Run.User
 		c.Tags = x.Run.Tags
@@ -377,7 +379,7 @@ func (m *importing) command(ctx context.Context, a *importItem) *fsm.Import {
 		for _, p := range x.Run.Received {
 			got.Parameters = append(got.Parameters, spec.Parameter{Key: p.Key, Value: p.Value})
 		}
-		c.Received = got.Encode(&c.Spec)
+		c.Received = got.Encode(credential.Mask{})
 		if c.Spec.Code, err = m.restoreCode(ctx, x); err != nil {
 			a.warn(fmt.Sprint("its code could not be restored: ", err))
 		}

@@ -85,7 +85,7 @@ func newMachine(t *testing.T) *machine { return newMachineAt(t, fsm.Newest) }
 func newMachineAt(t *testing.T, version int) *machine {
 	m := &machine{Replica: fixture.EmptyReplica(t), t: t, now: simulationStart, dirs: runDirs{root: t.TempDir(), failing: map[int]error{}}}
 	m.commit(&fsm.Found{Version: version, Cluster: "c", Name: "lab", Node: fixture.Machine(fixture.NodeA, "a")})
-	m.gate = runaccess.New(m.dirs, m.View, nil)
+	m.gate = runaccess.New(m.dirs, nil, m.View, nil)
 	m.charts = &Charts{
 		Self: fixture.NodeA, Member: replicaMember{state: m.State}, Files: m.gate.Shared(), RunsDir: m.dirs.root, CacheDir: t.TempDir(), Logger: fixture.Quiet(),
 		Masks:  m.gate.Masks,

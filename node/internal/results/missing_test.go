@@ -51,7 +51,7 @@ func TestMissingMetricsAreNamed(t *testing.T) {
 		dir := t.TempDir()
 		a := f.Assign(fixture.NodeA)
 		f.Start(a)
-		gate := runaccess.New(partialRun{dir: metrics.Dir(dir), err: cause}, f.View, nil)
+		gate := runaccess.New(partialRun{dir: metrics.Dir(dir), err: cause}, nil, f.View, nil)
 		c := &Charts{Member: replicaMember{state: f.State}, Files: gate.Shared(), CacheDir: t.TempDir(), Logger: fixture.Quiet(), Away: func(string) bool { return true }}
 		q := curves.MetricsRequest{Attempt: a, From: math.Inf(-1), To: math.Inf(1)}
 		if _, err := c.Metrics(t.Context(), q); err == nil || errors.Is(err, runs.ErrLost) != errors.Is(cause, runs.ErrLost) {

@@ -29,8 +29,12 @@ func (c *Charts) commitReceived(ctx context.Context, v fsm.View, a *fsm.Attempt,
 		got.Parameters = withoutAdded(got.Parameters, a.Addition.Args, spec.DecodeReceived(v.Experiment(original.Experiment).Received))
 	}
 	if !reflect.DeepEqual(got, x.parameters) {
+		masks, err := c.Masks(e)
+		if err != nil { // the next look tries again
+			return
+		}
 		x.parameters = got
-		x.received = got.Encode(s)
+		x.received = got.Encode(masks.All)
 	}
 	if x.received != "" && x.received != e.Received {
 		c.commitOnce(ctx, x, &fsm.Observe{Token: a.Token, Node: c.Self, Received: x.received})

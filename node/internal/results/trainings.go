@@ -113,7 +113,8 @@ func (c *Charts) addTrainings(ctx context.Context, v fsm.View, a *fsm.Attempt, s
 		return r
 	}
 	all := *cmp.Or(r, &fsm.Results{})
-	set.Describe(&all, v.Spec(e), func(text string) string { return string(c.masked(e, []byte(text))) })
+	masks, _ := c.Masks(e) // they have all secrets that this machine knows
+	set.Describe(&all, masks.All, func(text string) string { return string(c.masked(e, []byte(text))) })
 	if !set.HasSeveral() {
 		// The status of any other run says what has become of its training.
 		if all.Warning.IsZero() || a.Class != fsm.ClassCompleted {

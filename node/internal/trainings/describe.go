@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/credential"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/ui/analysis"
@@ -36,8 +37,9 @@ const (
 )
 
 // Describe sets the fields Trainings, Shared, Warning and Caveat of a run's results. The trainings
-// have no results yet. hide removes secrets from what the programs have said.
-func (s *Set) Describe(r *fsm.Results, of *fsm.Spec, hide func(string) string) {
+// have no results yet. mask finds secrets in their parameters, and hide removes them from what the
+// programs have said.
+func (s *Set) Describe(r *fsm.Results, mask credential.Mask, hide func(string) string) {
 	r.Trainings = make([]fsm.Training, len(s.List))
 	var programs []string
 	for i, t := range s.List {
@@ -47,7 +49,7 @@ func (s *Set) Describe(r *fsm.Results, of *fsm.Spec, hide func(string) string) {
 		}
 	}
 	for _, program := range programs {
-		if shared := s.tellApart(r.Trainings, program, of, len(programs) > 1); shared != "" && len(r.Shared) < maxPrograms {
+		if shared := s.tellApart(r.Trainings, program, mask, len(programs) > 1); shared != "" && len(r.Shared) < maxPrograms {
 			r.Shared = append(r.Shared, shared)
 		}
 	}
@@ -129,7 +131,7 @@ func (x *execution) name() string {
 }
 
 // tellApart sets the Params of a program's trainings, and returns the parameters that they share.
-func (s *Set) tellApart(all []fsm.Training, program string, of *fsm.Spec, named bool) (shared string) {
+func (s *Set) tellApart(all []fsm.Training, program string, mask credential.Mask, named bool) (shared string) {
 	hasPasses := slices.ContainsFunc(s.List, func(t *Training) bool { return t.Name() == program && t.described().pass > 0 })
 	var members []int
 	var lists, parsed [][]spec.Parameter
@@ -142,7 +144,7 @@ func (s *Set) tellApart(all []fsm.Training, program string, of *fsm.Spec, named 
 		if hasPasses {
 			got.Parameters = slices.Insert(got.Parameters, 0, t.label())
 		}
-		list := spec.DecodeReceived(got.Encode(of)).Parameters // without secrets
+		list := spec.DecodeReceived(got.Encode(mask)).Parameters // without secrets
 		members, lists = append(members, i), append(lists, list)
 		if x.Parsed {
 			parsed = append(parsed, list)
@@ -190,7 +192,7 @@ func (s *Set) tellApart(all []fsm.Training, program string, of *fsm.Spec, named 
 		all[i].Params = params
 	}
 	same := filter(unique(lists[0]), func(p spec.Parameter) bool { return roles[p.Key] == "" && p.Key != placeKey })
-	return spec.Received{Program: program, Parameters: same}.Encode(of)
+	return spec.Received{Program: program, Parameters: same}.Encode(mask)
 }
 
 // described returns the first execution that knows most about the parameters. Later ones may

@@ -193,3 +193,12 @@ func (e endpoint) patient() *http.Client {
 	}
 	return e.Http
 }
+
+// OpenCodeFile returns the content of one file of a snapshot.
+func (c *Client) OpenCodeFile(ctx context.Context, digest, file string) (io.ReadCloser, error) {
+	resp, err := c.open(ctx, call{method: http.MethodGet, path: api.CodePath + "/" + digest + "/files/" + file, accept: "*/*"})
+	if err != nil {
+		return nil, err
+	}
+	return resp.Body, nil
+}

@@ -14,7 +14,6 @@ import (
 	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/fsm/spec/pathref"
 	"github.com/deveronica/cvlab/ui/api"
-	"github.com/deveronica/cvlab/ui/api/client"
 )
 
 // Repository returns the root of the Git working tree that contains dir, or "" if there is none or
@@ -67,17 +66,6 @@ func Below(dir, name string) (string, bool) {
 // OriginOf returns the origin that a snapshot records.
 func OriginOf(s api.CodeSnapshot) pathref.Origin {
 	return pathref.ReadOrigin(s.Files, func(f api.CodeFile) (string, string) { return f.Path, f.Link })
-}
-
-// OriginOfExperiment returns the origin of an experiment's code. It is empty if the experiment has
-// no code, or if the code is no longer stored.
-func OriginOfExperiment(ctx context.Context, c *client.Client, id uint64) (pathref.Origin, error) {
-	e, err := c.Get(ctx, id)
-	if err != nil || e.Spec.Code == "" {
-		return pathref.Origin{}, err
-	}
-	code, _ := client.Get[api.CodeSnapshot](ctx, c, api.CodePath+"/"+e.Spec.Code, nil)
-	return OriginOf(code), nil
 }
 
 // recordOrigin stores the start directory, and every spelling of the root that the command or the

@@ -144,7 +144,7 @@ func New(cfg Config, r *replica.Replica, checkpoints resume.Checkpoints, bootID 
 		Node: n, cfg: cfg, checkpoints: checkpoints, layers: layers,
 		accounts:     users,
 		scratch:      scratch.New(n),
-		code:         code.New(n, cfg.Code, cfg.CodeDir, cfg.Kit.Dir),
+		code:         code.New(n, cfg.Code, cfg.Earlier, cfg.CodeDir, cfg.Kit.Dir),
 		script:       &script.Hook{Node: n},
 		environments: environment.New(n, layers, cfg.Environments),
 		shells:       &shell.Hook{Node: n, Accounts: users},

@@ -1,4 +1,4 @@
-// Package code receives, compares and controls access to the code snapshots that users ship.
+// Package code receives, serves and compares the code snapshots that users ship.
 package code
 
 import (
@@ -8,17 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"net/http"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
-	"github.com/gorilla/mux"
-
 	"github.com/deveronica/cvlab/cluster/runs"
-	"github.com/deveronica/cvlab/fsm/credential"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/runaccess"
@@ -29,7 +24,7 @@ import (
 type Service struct {
 	*handler.Base
 	Store Store
-	Gate  *runaccess.Gate // finds the owner's secrets in shipped files
+	Gate  *runaccess.Gate // decides who reads a snapshot
 }
 
 // Store stores snapshots of users' working trees.
@@ -43,11 +38,7 @@ type Store interface {
 	Take(ctx context.Context, sha256 string, from int64, content io.Reader) error
 	// Keep stores a snapshot whose files are all present, and returns its digest.
 	Keep(ctx context.Context, s api.CodeSnapshot) (digest string, err error)
-	// Snapshot returns the snapshot with a digest. If no node has it, the error wraps
-	// fs.ErrNotExist.
-	Snapshot(ctx context.Context, digest string) (*api.CodeSnapshot, error)
-	// File returns the content of one file of a snapshot.
-	File(ctx context.Context, digest, path string) (io.ReadCloser, error)
+	runaccess.CodeStore
 }
 
 // Limits of a snapshot.
@@ -77,20 +68,9 @@ func (s *Service) Put(w http.ResponseWriter, r *http.Request) error {
 	if len(out.Missing) > 0 {
 		return handler.Answer(w, http.StatusOK, out)
 	}
-	c.Owner = ""
-	if slices.ContainsFunc(c.Files, func(f api.CodeFile) bool { return credential.IsFile(f.Path) }) {
-		c.Owner = handler.CallerOf(r).User
-	}
+	c.Owner = handler.CallerOf(r).User // so each user's copy of the same tree has its own digest
 	if out.Digest, err = s.Store.Keep(r.Context(), c); err != nil {
 		return err
-	}
-	// A private project or another user's secrets may restrict the same tree. The caller has
-	// shipped it too, so set an owner to get a different digest.
-	if _, left, err := s.Readable(r, out.Digest); err != nil || len(left) > 0 {
-		c.Owner = handler.CallerOf(r).User
-		if out.Digest, err = s.Store.Keep(r.Context(), c); err != nil {
-			return err
-		}
 	}
 	s.Log.InfoContext(r.Context(), "code snapshot stored", "user", handler.CallerOf(r).User, "digest", out.Digest, "files", len(c.Files))
 	return handler.Answer(w, http.StatusOK, out)
@@ -147,22 +127,4 @@ func entryName(h *tar.Header) (sum string, from int64, ok bool) {
 		}
 	}
 	return sum, from, true
-}
-
-func (s *Service) Get(w http.ResponseWriter, r *http.Request) error {
-	c, _, err := s.Readable(r, mux.Vars(r)["digest"])
-	if err != nil {
-		return err
-	}
-	return handler.Answer(w, http.StatusOK, c)
-}
-
-// Snapshot finds the code that a request or an experiment refers to. Knowing the digest does not
-// grant access to a private project's code.
-func (s *Service) Snapshot(r *http.Request, digest string) (*api.CodeSnapshot, error) {
-	c, err := s.Store.Snapshot(r.Context(), digest)
-	if errors.Is(err, fs.ErrNotExist) || (err == nil && c.Owner != handler.CallerOf(r).User && s.View(r).HidesCode(digest)) {
-		return nil, api.NewError(http.StatusNotFound, message.New("api.code_not_found", "digest", message.Clip(digest, 64)), message.New("api.code_ship_it"))
-	}
-	return c, err
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/present"
+	"github.com/deveronica/cvlab/ui/runaccess"
 )
 
 // Limits of a code diff.
@@ -32,7 +33,7 @@ func (s *Service) Diff(r *http.Request, presenter *present.Presenter, a, b *fsm.
 	out := api.CodeDiff{Files: []api.CodeChange{}}
 	digestA := presenter.View.Spec(a).Code
 	digestB := presenter.View.Spec(b).Code
-	var treeA, treeB *api.CodeSnapshot
+	var treeA, treeB *runaccess.Code
 	var err error
 	var codeA, codeB message.Message
 	if codeA, treeA, err = s.codeOf(r, presenter, a); err != nil {
@@ -52,9 +53,9 @@ func (s *Service) Diff(r *http.Request, presenter *present.Presenter, a, b *fsm.
 		return out, nil
 	}
 	room := maxPatches
-	all := changes(treeA.Files, treeB.Files)
-	// The same code in two checkouts differs only in its origin.
-	out.Same = out.A == out.B && scriptA == scriptB && len(all) > 0 && !slices.ContainsFunc(all, func(c [2]api.CodeFile) bool {
+	all := changes(treeA.Snapshot.Files, treeB.Snapshot.Files)
+	// The same code in two checkouts differs only in its origin or its owner.
+	out.Same = out.A == out.B && scriptA == scriptB && !slices.ContainsFunc(all, func(c [2]api.CodeFile) bool {
 		return !strings.HasPrefix(cmp.Or(c[0].Path, c[1].Path), codepath.OriginDir+"/")
 	})
 	for _, c := range all {
@@ -73,7 +74,7 @@ func (s *Service) Diff(r *http.Request, presenter *present.Presenter, a, b *fsm.
 			shown.Change = "removed"
 		}
 		if room > 0 {
-			if err := s.compareLines(r.Context(), &shown, digestA, digestB, c); err != nil {
+			if err := compareLines(r.Context(), &shown, treeA, treeB, c); err != nil {
 				return out, err
 			}
 			room -= len(shown.Patch)
@@ -88,13 +89,16 @@ func (s *Service) Diff(r *http.Request, presenter *present.Presenter, a, b *fsm.
 
 // codeOf describes an experiment's code, as far as the caller may read it: shipped code, or the kit
 // on the node that ran it.
-func (s *Service) codeOf(r *http.Request, presenter *present.Presenter, e *fsm.Experiment) (message.Message, *api.CodeSnapshot, error) {
+func (s *Service) codeOf(r *http.Request, presenter *present.Presenter, e *fsm.Experiment) (message.Message, *runaccess.Code, error) {
+	if err := s.CheckScript(r, e, presenter.View.Spec(e)); err != nil {
+		return message.Message{}, nil, err
+	}
 	if digest := presenter.View.Spec(e).Code; digest != "" {
-		c, _, err := s.Readable(r, digest)
+		c, err := s.Readable(r, digest)
 		if err != nil {
 			return message.Message{}, nil, err
 		}
-		return c.Message(), c, nil
+		return c.Snapshot.Message(), c, nil
 	}
 	if a := presenter.View.Attempt(e.Token); a != nil && a.KitCode != "" {
 		return message.New("api.kit_version", "version", api.KitCode(a.KitCode)), nil, nil
@@ -126,9 +130,9 @@ func changes(a, b []api.CodeFile) [][2]api.CodeFile {
 }
 
 // compareLines compares one file line by line, unless it is large or binary.
-func (s *Service) compareLines(ctx context.Context, shown *api.CodeChange, digestA, digestB string, files [2]api.CodeFile) error {
+func compareLines(ctx context.Context, shown *api.CodeChange, a, b *runaccess.Code, files [2]api.CodeFile) error {
 	var texts [2]string
-	for i, digest := range []string{digestA, digestB} {
+	for i, code := range []*runaccess.Code{a, b} {
 		if files[i].Size > maxPatchFile {
 			return nil
 		}
@@ -139,7 +143,7 @@ func (s *Service) compareLines(ctx context.Context, shown *api.CodeChange, diges
 			texts[i] = "-> " + files[i].Link + "\n"
 			continue
 		}
-		f, err := s.Store.File(ctx, digest, files[i].Path)
+		f, err := code.Open(ctx, files[i])
 		if err != nil {
 			return err
 		}

@@ -17,7 +17,6 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/credential"
 	"github.com/deveronica/cvlab/fsm/lib/codepath"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/fsm/spec/cmdline"
@@ -63,6 +62,11 @@ func (s *Handler) writeRun(out *tar.Writer, control *http.ResponseController, r 
 	submitted := presenter.Spec(e)
 	x.writeJSON(api.ExportRecord, record)
 	x.writeCommand(submitted)
+	if v.Spec(e).Script != "" && record.Script == "" {
+		x.noteAs(api.ExportWithheld, api.ExportScript)
+	} else if record.Script != "" {
+		x.writeText(api.ExportScript, record.Script)
+	}
 	if submitted.Code != "" && x.wants("code") {
 		x.writeCode(submitted.Code)
 	}
@@ -138,16 +142,13 @@ func (x *run) writeCommand(s *fsm.Spec) {
 	if config != "" {
 		x.writeText(api.ExportConfig, config)
 	}
-	if s.Script != "" {
-		x.writeText(api.ExportScript, s.Script)
-	}
 	text := fmt.Sprintf("# The command of experiment %d. Secrets are masked.\n", x.e.ID)
 	if len(s.Env) > 0 {
 		text += fmt.Sprintf("# It also had the variables %q.\n", slices.Sorted(maps.Keys(s.Env)))
 	}
 	up := "" // from where the command starts to the config
 	if s.Code != "" {
-		start := path.Join(api.ExportCode, x.Code.Origin(x.r, s.Code).Start)
+		start := path.Join(api.ExportCode, x.Code.Origin(x.r.Context(), s).Start)
 		up = path.Clean(strings.Repeat("../", 1+strings.Count(start, "/")))
 		text += "cd " + cmdline.QuoteWords([]string{start}) + " || exit\n"
 	}
@@ -160,22 +161,25 @@ func (x *run) writeCommand(s *fsm.Spec) {
 }
 
 func (x *run) writeCode(digest string) {
-	snapshot, withheld, err := x.Code.Readable(x.r, digest)
+	var snapshot *api.CodeSnapshot
+	var changed []string
+	code, err := x.Code.Readable(x.r, digest)
+	if err == nil {
+		snapshot, changed, err = code.Describe(x.r.Context())
+	}
 	if err != nil {
 		if x.e.FilesDeleted == nil { // large code is deleted with the files
 			x.note(api.ExportCode, err)
 		}
 		return
 	}
-	for _, name := range withheld {
+	for _, name := range changed {
 		x.note(path.Join(api.ExportCode, name), runaccess.ErrDenied)
 	}
-	masks, err := x.Gate.CodeMasks(x.e)
-	x.sharesCode = err == nil && !masks.Credentials.Contains([]byte(snapshot.Diff))
+	x.sharesCode = code.SharesCode(x.r.Context(), x.e)
 	x.writeJSON(api.ExportCodeList, snapshot)
 	for _, f := range snapshot.Files {
 		h := &tar.Header{Name: path.Join(api.ExportCode, f.Path), Size: f.Size}
-		x.sharesCode = x.sharesCode && x.isClean(digest, f, masks.Credentials)
 		if f.Executable {
 			h.Mode = 0o700
 		}
@@ -187,26 +191,13 @@ func (x *run) writeCode(digest string) {
 			}
 			continue
 		}
-		content, err := x.Code.Store.File(x.r.Context(), digest, f.Path)
+		content, err := code.Open(x.r.Context(), f)
 		x.note(h.Name, err)
 		if err == nil {
 			x.write(h, content)
 			_ = content.Close() // only read
 		}
 	}
-}
-
-// isClean reports whether a file of shipped code has nothing that a mask hides.
-func (x *run) isClean(digest string, f api.CodeFile, mask credential.Mask) bool {
-	if named := mask.Contains([]byte(f.Path + "\n" + f.Link)); named || f.Link != "" || mask.Reach() == 0 {
-		return !named
-	}
-	content, err := x.Code.Store.File(x.r.Context(), digest, f.Path)
-	if err != nil {
-		return false
-	}
-	defer content.Close()
-	return runaccess.IsClean(content, f.Size, mask)
 }
 
 // writeMetrics writes every value of the series of all attempts from which the last one resumed.

@@ -104,7 +104,7 @@ func IsEvents(f runs.File) bool {
 }
 
 func isOwn(f runs.File) bool {
-	if f.Size == 0 || f.LooksSupplied() || credential.IsFile(f.Path) {
+	if f.Size == 0 || f.LooksSupplied() || runs.IsBackup(f.Path) || credential.IsFile(f.Path) {
 		return false
 	}
 	for part := range strings.SplitSeq(f.Path, "/") {

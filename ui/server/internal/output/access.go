@@ -56,6 +56,9 @@ func Refusal(err error) error {
 	if errors.Is(err, runs.ErrLost) {
 		return api.NewError(http.StatusGone, message.Within(err))
 	}
+	if errors.Is(err, runaccess.ErrNoCode) {
+		return handler.Unavailable(message.New("api.code_unavailable"))
+	}
 	if errors.Is(err, runaccess.ErrSealed) {
 		return handler.Unavailable(message.New("api.mask_unavailable"))
 	}

@@ -45,8 +45,8 @@ type Files struct {
 	longTables sync.Mutex
 }
 
-// OriginOf returns the origin of the shipped code with a digest.
-type OriginOf func(r *http.Request, digest string) pathref.Origin
+// OriginOf returns the origin of a run's shipped code.
+type OriginOf func(context.Context, *fsm.Spec) pathref.Origin
 
 // NewFiles returns a Files that reads through gate.
 func NewFiles(base *handler.Base, gate *runaccess.Gate, originOf OriginOf) *Files {
@@ -255,7 +255,7 @@ func (s *Files) Get(w http.ResponseWriter, r *http.Request) error {
 	}
 	err = s.send(w, r, q, name)
 	if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.Status == http.StatusNotFound {
-		for _, other := range s.originOf(r, q.presenter.View.Spec(q.e).Code).Spellings(name) {
+		for _, other := range s.originOf(r.Context(), q.presenter.View.Spec(q.e)).Spellings(name) {
 			if other != name && s.send(w, r, q, other) == nil {
 				return nil
 			}

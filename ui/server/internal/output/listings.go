@@ -29,7 +29,13 @@ const (
 // every step.
 type listings struct {
 	mu    sync.Mutex
-	byRun map[runs.Ref]*listing
+	byRun map[listingKey]*listing
+}
+
+// listingKey identifies an attempt on one machine, as a class of readers sees it.
+type listingKey struct {
+	runs.Ref
+	class string
 }
 
 // listing holds the media files of one attempt on one machine.
@@ -61,13 +67,13 @@ type grouped struct {
 
 // of returns the listing of a run. It evicts the least recently used listings if too many files are
 // cached.
-func (all *listings) of(run runs.Ref) (*listing, *grouped) {
+func (all *listings) of(run listingKey) (*listing, *grouped) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	l := all.byRun[run]
 	if l == nil {
 		if all.byRun == nil {
-			all.byRun = map[runs.Ref]*listing{}
+			all.byRun = map[listingKey]*listing{}
 		}
 		l = &listing{turn: make(chan struct{}, 1)}
 		all.byRun[run] = l
@@ -91,12 +97,13 @@ func (all *listings) of(run runs.Ref) (*listing, *grouped) {
 
 // get returns the media of an attempt. Unless refresh is set, it accepts any complete cached
 // listing.
-func (all *listings) get(ctx context.Context, from runaccess.Source, run runs.Ref, open, refresh bool) (*grouped, error) {
+func (all *listings) get(ctx context.Context, from runaccess.Files, run runs.Ref, open, refresh bool) (*grouped, error) {
 	good := func(g *grouped) bool {
 		isComplete := g != nil && !g.partial
 		return isComplete && (!refresh || (g.open == open && time.Now().Before(g.until)))
 	}
-	l, done := all.of(run)
+	key := listingKey{run, from.Class(run.Experiment)}
+	l, done := all.of(key)
 	if good(done) {
 		return done, nil
 	}
@@ -106,7 +113,7 @@ func (all *listings) get(ctx context.Context, from runaccess.Source, run runs.Re
 	case <-ctx.Done():
 		return nil, fmt.Errorf("wait for file listing: %w", ctx.Err())
 	}
-	_, done = all.of(run)
+	_, done = all.of(key)
 	if good(done) {
 		return done, nil
 	}

@@ -99,7 +99,8 @@ func (s *Files) series(r *http.Request, q attemptQuery, refresh bool) (series []
 			out.Note = out.Codes.Say("note", message.New("media.many_files", "limit", maxMediaFiles))
 		}
 	}
-	if g, err := s.listings.get(r.Context(), s.gate.Shared(), q.run(), q.attempt.Open(), refresh); err == nil {
+	files := s.files(r.Context())
+	if g, err := s.listings.get(r.Context(), files, q.run(), q.attempt.Open(), refresh); err == nil {
 		add(g)
 	} else if errors.Is(err, runs.ErrLost) {
 		out.Note = out.Codes.Say("note", message.Within(err))
@@ -114,7 +115,7 @@ func (s *Files) series(r *http.Request, q attemptQuery, refresh bool) (series []
 		if a == nil || a.FilesDeleted || q.rank >= len(a.Parts()) {
 			continue
 		}
-		if g, err := s.listings.get(ctx, s.gate.Shared(), runs.OfRank(a, q.rank), false, refresh); err == nil {
+		if g, err := s.listings.get(ctx, files, runs.OfRank(a, q.rank), false, refresh); err == nil {
 			add(g)
 		} else if !errors.Is(err, fs.ErrNotExist) {
 			out.Note = out.Codes.Say("note", message.New("media.earlier_missing"))

@@ -82,11 +82,11 @@ func (s *Handlers) Patch(w http.ResponseWriter, r *http.Request, p api.ProjectPa
 	name := mux.Vars(r)["name"]
 	found := projects(s.View(r), name, handler.CallerOf(r).User, s.Cluster.Now())
 	changesRules := p.AddRules != nil || p.RemoveRules != nil
-	if p.OnResume != nil || p.Environment != nil || changesRules {
+	if p.OnResume != nil || p.Environment != nil || p.ShareCode != nil || changesRules {
 		if err := checkDefaults(s.View(r), name, p.Environment); err != nil {
 			return err
 		}
-		if p == (api.ProjectPatch{OnResume: p.OnResume, Environment: p.Environment}) || changesRules {
+		if p == (api.ProjectPatch{OnResume: p.OnResume, Environment: p.Environment, ShareCode: p.ShareCode}) || changesRules {
 			found = append(found, s.brief(r, name)) // defaults and rules may precede the first experiment
 		}
 	}
@@ -96,7 +96,7 @@ func (s *Handlers) Patch(w http.ResponseWriter, r *http.Request, p api.ProjectPa
 	if p == (api.ProjectPatch{}) {
 		return api.NewError(http.StatusBadRequest, message.New("api.no_change"), message.New("api.project_fields"))
 	}
-	c := &fsm.SetProject{Name: name, Metric: p.Metric, Goal: (*fsm.Goal)(p.Goal), Notes: p.Notes, Environment: p.Environment}
+	c := &fsm.SetProject{Name: name, Metric: p.Metric, Goal: (*fsm.Goal)(p.Goal), Notes: p.Notes, Environment: p.Environment, ShareCode: p.ShareCode}
 	c.For = s.scorer(r, name)
 	scoring := s.scoringOf(r, name)
 	rules, err := patchRules(c, p, scoring, s.settingsOf(r, name))

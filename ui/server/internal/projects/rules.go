@@ -16,6 +16,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/metricname"
 	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/runaccess"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
 
@@ -118,11 +119,7 @@ func (s *Handlers) preview(r *http.Request, v fsm.View, q api.RulesRequest, rule
 		}
 		var err error
 		for _, name := range append([]string{runs.Output}, a.Logs...) {
-			if denied := files.Check(a.Experiment, name); denied != nil { // samples show its lines
-				err = denied
-				continue
-			}
-			err = errors.Join(err, s.scanLog(ctx, a, name, printed.NewRuleScanner(rules, found)))
+			err = errors.Join(err, scanLog(ctx, files, a, name, printed.NewRuleScanner(rules, found)))
 		}
 		if err == nil {
 			out.Runs++
@@ -165,9 +162,9 @@ func previewAttempts(v fsm.View, q api.RulesRequest, scope fsm.Scope) (list []*f
 	return list
 }
 
-// scanLog passes a file of an attempt to a scanner, masked as it is for the reader of metrics.
-func (s *Handlers) scanLog(ctx context.Context, a *fsm.Attempt, name string, scanner *printed.RuleScanner) error {
-	f, err := s.Gate.Shared().Open(ctx, runs.Of(a), name)
+// scanLog passes a file of an attempt to a scanner. Samples show its lines, so it is masked.
+func scanLog(ctx context.Context, files runaccess.Files, a *fsm.Attempt, name string, scanner *printed.RuleScanner) error {
+	f, err := files.Open(ctx, runs.Of(a), name)
 	if err != nil {
 		return err
 	}

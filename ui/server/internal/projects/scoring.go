@@ -33,6 +33,7 @@ func (s *Handlers) addCallersSettings(r *http.Request, p *api.Project) {
 	defaults := s.View(r).Defaults(p.Name, handler.CallerOf(r).User)
 	p.OnResume = defaults.OnResume
 	p.Environment = defaults.Environment
+	p.SharesCode = defaults.SharesCode
 	p.Rules = s.scoringOf(r, p.Name).Rules
 	p.Personal = s.scorer(r, p.Name) != ""
 	for user, own := range s.settingsOf(r, p.Name).Own {

@@ -2,6 +2,7 @@ package results
 
 import (
 	"context"
+	"errors"
 	"math"
 	"net/http"
 	"slices"
@@ -44,7 +45,11 @@ func (s *Handlers) Diff(w http.ResponseWriter, r *http.Request) error {
 	}
 	out.Results = append(out.Results, metrics...)
 	if out.Code, err = s.Code.Diff(r, presenter, a, b); err != nil {
-		notes = append(notes, message.New("api.diff_code_failed", "error", err))
+		why := message.Of(err)
+		if refusal, ok := errors.AsType[*api.Error](err); ok {
+			why = refusal.Codes.Of("detail", refusal.Detail)
+		}
+		notes = append(notes, message.New("api.diff_code_failed", "error", why))
 	}
 	out.Interrupted = out.Codes.Say("interrupted", interruptedNote(presenter, a, b))
 	out.Notes = out.Codes.SayAll("notes", notes)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/present"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
@@ -71,7 +72,7 @@ func scriptOf(p *present.Presenter, e *fsm.Experiment) string {
 	if p.View.Spec(e).Script == "" {
 		return ""
 	}
-	return fingerprint(p.Spec(e).Script)
+	return fingerprint(spec.Hidden(p.View.Spec(e), e.Batch).Script) // also for those who may not read it
 }
 
 func codeSource(p *present.Presenter, e *fsm.Experiment) string {

@@ -50,6 +50,9 @@ func (s *Handlers) Draft(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	if err := s.Code.CheckScript(r, e, presenter.View.Spec(e)); err != nil {
+		return err
+	}
 	ordinal := e.Ordinal
 	if handler.Flag(r, "whole") {
 		ordinal = spec.WholeBatch
@@ -76,10 +79,11 @@ func (s *Handlers) Draft(w http.ResponseWriter, r *http.Request) error {
 	}
 	if old.Code != "" {
 		// The config is useful without its code, so this error does not fail the request.
-		if snapshot, _, err := s.Code.Readable(r, old.Code); err != nil {
-			s.Log.DebugContext(r.Context(), "cannot describe the code of a draft", "error", err)
-		} else {
-			out.CodeSummary = out.Codes.Say("code_summary", snapshot.Message())
+		code, err := s.Code.Readable(r, old.Code)
+		if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.Status == http.StatusForbidden {
+			out.CodeSummary = out.Codes.Say("code_summary", refusal.Codes.Of("detail", refusal.Detail))
+		} else if err == nil {
+			out.CodeSummary = out.Codes.Say("code_summary", code.Snapshot.Message())
 		}
 	}
 	return handler.Answer(w, http.StatusOK, out)
@@ -101,18 +105,14 @@ func (s *Handlers) Clone(w http.ResponseWriter, r *http.Request, body api.CloneR
 		return err
 	}
 	if len(body.KeepEnv) > 0 {
-		old := s.View(r).Spec(e)
-		if err := mayRepeat(r, e, old); err != nil {
-			return err
-		}
-		env := spec.KeptEnv(old, q.Config, body.KeepEnv)
+		env := spec.KeptEnv(repeatable(r, e, s.View(r).Spec(e)), q.Config, body.KeepEnv)
 		maps.Copy(env, q.Env)
 		q.Env = env
 	}
 	var lacks []api.Problem
 	made, err := parseAdd(s.View(r), q, s.kitFor(r, q))
 	if err == nil {
-		made.Spec.Code, lacks, err = s.Code.ToRun(r, q.Code)
+		lacks, err = s.Code.Admit(r, &made.Spec, q.Code)
 	}
 	if err == nil {
 		err = s.resolveEarlierFiles(r, &made.Spec, nil)
@@ -136,6 +136,9 @@ func (s *Handlers) Clone(w http.ResponseWriter, r *http.Request, body api.CloneR
 			return err
 		}
 		more = append(more, warnings...)
+	}
+	if len(body.KeepEnv) > 0 {
+		more = append(more, warnDropped(r, e, s.View(r).Spec(e), &made.Spec)...)
 	}
 	made.Spec.Rerun = e.ID
 	made.Spec.Unused = spec.UnusedInClone(&made.Spec, s.View(r).Spec(e), e.Ordinal)

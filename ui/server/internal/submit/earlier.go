@@ -134,9 +134,9 @@ func (s *Handlers) chooser(r *http.Request) *chooser {
 // chooserFor returns a chooser for a user's run that searches among files.
 func (s *Handlers) chooserFor(ctx context.Context, v fsm.View, user string, files runaccess.Files) *chooser {
 	return &chooser{
-		Picker: pick.Picker{View: v, Charts: s.Charts, Files: files},
+		Picker: pick.Picker{View: v, Charts: s.Charts, Files: files.WithAllCheckpoints()},
 		log:    s.Log, rankings: analysis.ProjectRankings(v), forJob: s.Gate.ForJob(user),
-		origin: func(e *fsm.Experiment) pathref.Origin { return s.Code.OriginOfRun(ctx, v.Spec(e)) },
+		origin: func(e *fsm.Experiment) pathref.Origin { return s.Code.Origin(ctx, v.Spec(e)) },
 	}
 }
 

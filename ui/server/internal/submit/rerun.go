@@ -2,6 +2,7 @@ package submit
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/deveronica/cvlab/fsm"
@@ -96,8 +97,8 @@ func (s *Handlers) original(r *http.Request, q *spec.Request) (*fsm.Experiment, 
 	if err != nil {
 		return nil, nil, err
 	}
-	old := v.Spec(e).WithoutKitCopy()
-	if err := mayRepeat(r, e, old); err != nil {
+	old := repeatable(r, e, v.Spec(e).WithoutKitCopy())
+	if err := s.Code.CheckScript(r, e, old); err != nil {
 		return nil, nil, err
 	}
 	if q.Continue { // first, because the other errors would not name the cause
@@ -124,26 +125,35 @@ func (s *Handlers) inherit(r *http.Request, e *fsm.Experiment, made *spec.Result
 		return nil, err
 	}
 	s.inheritExported(r, e, made, q)
-	warnings := api.ProblemsOf(made.Warnings)
-	if q.Code != "" || e.User != user {
-		digest, codeWarnings, err := s.Code.ToRun(r, made.Spec.Code)
+	warnings := append(api.ProblemsOf(made.Warnings), warnDropped(r, e, old, &made.Spec)...)
+	// An import does not record whether the code was borrowed.
+	if q.Code != "" || e.User != user || api.FromExport(e) {
+		codeWarnings, err := s.Code.Admit(r, &made.Spec, made.Spec.Code)
 		if err != nil {
 			return nil, err
 		}
-		made.Spec.Code = digest
 		warnings = append(warnings, codeWarnings...)
 	}
 	more, err := repeatInputs(v, user, &made.Spec, old, q, e.User == user)
 	return append(warnings, more...), err
 }
 
-// mayRepeat rejects another user's rerun of an experiment with private environment variables.
-// Variables passed outside the config are never shown, but another user's command could print them.
-func mayRepeat(r *http.Request, e *fsm.Experiment, old *fsm.Spec) error {
-	private := spec.Private(old)
-	if c := handler.CallerOf(r); len(private) == 0 || c.User == e.User || c.Role.Allows(fsm.Admin) {
+// repeatable returns the spec of e as the caller may repeat it. Another user does not get the
+// variables that were passed outside the config, because their command could print them.
+func repeatable(r *http.Request, e *fsm.Experiment, old *fsm.Spec) *fsm.Spec {
+	if handler.MayChange(handler.CallerOf(r), e) == nil {
+		return old
+	}
+	return spec.WithoutPrivate(old)
+}
+
+// warnDropped names the private variables of e that made does not get, and that the caller has not
+// replaced.
+func warnDropped(r *http.Request, e *fsm.Experiment, old, made *fsm.Spec) []api.Problem {
+	supplied := spec.Private(made)
+	dropped := slices.DeleteFunc(spec.Private(old), func(name string) bool { return slices.Contains(supplied, name) })
+	if len(dropped) == 0 || handler.MayChange(handler.CallerOf(r), e) == nil {
 		return nil
 	}
-	return api.NewError(http.StatusForbidden, message.New("api.environment_private", "experiment", e.ID, "user", e.User, "variables", strings.Join(private, ", ")),
-		message.New("api.copy_config", "experiment", e.ID))
+	return []api.Problem{api.NewProblem("", message.New("api.variables_dropped", "user", e.User, "variables", dropped))}
 }

@@ -32,7 +32,7 @@ func (s *Handlers) prepareResume(r *http.Request, made *fsm.Spec) (warnings []ap
 	}
 	files := map[string]string{}
 	if made.Code != "" {
-		code, err := s.Code.Snapshot(r, made.Code)
+		code, err := s.Code.Store.Snapshot(r.Context(), made.Code)
 		if err != nil { // its machines may be offline, and the run then waits for them
 			code = &api.CodeSnapshot{}
 		}

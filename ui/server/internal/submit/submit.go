@@ -54,7 +54,7 @@ func (s *Handlers) Add(w http.ResponseWriter, r *http.Request) error {
 	var codeWarnings []api.Problem
 	made, err := parseAdd(s.View(r), q, s.kitFor(r, q))
 	if err == nil {
-		made.Spec.Code, codeWarnings, err = s.Code.ToRun(r, q.Code)
+		codeWarnings, err = s.Code.Admit(r, &made.Spec, q.Code)
 	}
 	if err == nil {
 		err = s.resolveEarlierFiles(r, &made.Spec, nil)
@@ -180,7 +180,7 @@ func (s *Handlers) Preview(w http.ResponseWriter, r *http.Request) error {
 	kit := s.kitFor(r, q)
 	made, err := parseAdd(s.View(r), q, kit)
 	if err == nil && q.Code != "" {
-		_, err = s.Code.Snapshot(r, q.Code)
+		_, err = s.Code.Readable(r, q.Code)
 	}
 	if err != nil {
 		return err

@@ -75,6 +75,8 @@ export const projects = {
   "projects.ago": "{time} ago",
   "projects.keep.guessed": "This project's goal metric is only inferred. Set it first to retain the best run's files.",
   "readers": "Visibility",
+  "readers.code": "Share my code",
+  "readers.code.how": "Lets everyone who can view this project read and rerun the code of your runs in it, including past ones. Credential files stay private.",
   "readers.private": "Private",
   "readers.of": "Visibility of {name}",
   "readers.who": "Who can view this project's runs",

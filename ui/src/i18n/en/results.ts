@@ -43,6 +43,8 @@ export const results = {
   "part.unrecorded": "unknown",
   "part.shared": "{n} in common",
   "part.changes": "Changes from #{a} to #{b}",
+  "part.shipped": "Shipped files",
+  "part.shipped.filter": "Filter by path",
   "part.nofiles": "No changed files can be shown.",
   "part.file.added": "added",
   "part.file.removed": "removed",

@@ -77,6 +77,8 @@ export const projects = {
   "projects.ago": "{time} 전",
   "projects.keep.guessed": "이 프로젝트의 목표는 추정한 것입니다. 최적 실험의 파일을 남기려면 목표를 먼저 선택하세요.",
   "readers": "공개 범위",
+  "readers.code": "내 코드 공유",
+  "readers.code.how": "이 프로젝트를 볼 수 있는 모든 사용자가 이전 실험을 포함한 내 실험의 코드를 읽고 다시 실행할 수 있습니다. 인증 파일은 공유되지 않습니다.",
   "readers.private": "비공개",
   "readers.of": "{name} 공개 범위",
   "readers.who": "실험을 볼 수 있는 사용자",

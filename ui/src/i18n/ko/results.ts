@@ -45,6 +45,8 @@ export const results = {
   "part.unrecorded": "알 수 없음",
   "part.shared": "공통 {n}개",
   "part.changes": "#{a} → #{b} 변경 내용",
+  "part.shipped": "제출한 파일",
+  "part.shipped.filter": "경로로 필터",
   "part.nofiles": "표시할 수 있는 변경 파일이 없습니다.",
   "part.file.added": "추가됨",
   "part.file.removed": "삭제됨",

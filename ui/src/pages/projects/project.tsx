@@ -36,7 +36,7 @@ import { columnMenu, goalMenu, keepMenu, keepWord, markedMenu, Notes, saveRuns, 
 import { MixedNote } from "./mixed";
 import { useNamed } from "./names";
 import { PaperTable } from "./paper";
-import { Readers } from "./readers";
+import { Readers, ShareCode } from "./readers";
 import { useLastChange, useResults, useThrottled } from "./results";
 import { Runs } from "./runs";
 import { useSelection } from "./split";
@@ -146,6 +146,7 @@ function Project({ name }: { name: string }) {
   return (
     <>
       <Head title={name} help="sweeps" sum={summary && <><Counts counts={summary.counts} /> {summary.top && <a href={`/runs/${summary.top.experiment}`}>{t("projects.bestis", { metric: summary.ranking?.metric ?? "", value: value(summary.top.value) })}<Flag of={summary.top} /></a>}</>}>
+        {summary && <ShareCode of={summary} done={reload} />}
         {summary && name !== "default" && <button type="button" onClick={() => showReaders(true)}>{t(summary.private ? "readers.private" : "readers")}</button>}
       </Head>
       {!ready ? <div key="waits" class="body" aria-busy="true"><Skeleton rows={10} /></div> : (

@@ -1,9 +1,26 @@
+import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { change } from "../../actions/change";
 import type { Project, Readers as Answer } from "../../api.gen";
 import { t } from "../../i18n/i18n";
 import { me } from "../../live/live";
 import { Dialog } from "../../parts/dialog";
+
+/** The switch with which a user shares their code. The readers of a private project read all of it anyway. */
+export function ShareCode({ of, done }: { of: Project; done: () => void }): JSX.Element | null {
+  const who = me.value;
+  const hasCode = !!who && (!!of.shares_code || (of.users ?? []).includes(who.user));
+  if (!hasCode || who.role === "viewer" || of.private) return null;
+  const share = async (box: HTMLInputElement): Promise<void> => {
+    if (await change<Project>("PATCH", `/api/projects/${encodeURIComponent(of.name)}`, { share_code: box.checked })) done();
+    else box.checked = !!of.shares_code;
+  };
+  return (
+    <label title={t("readers.code.how")}>
+      <input key={`${of.name} ${of.shares_code}`} type="checkbox" name="share-code" defaultChecked={!!of.shares_code} onChange={(e) => void share(e.currentTarget)} /> {t("readers.code")}
+    </label>
+  );
+}
 
 /** The dialog that lists a project's readers. Its owner and administrators can change them. */
 export function Readers({ of, done, close }: { of: Project; done: (now: Project) => void; close: () => void }) {

@@ -11,6 +11,7 @@ import { useRead } from "../../live/read";
 import { Comparison } from "../../parts/comparison";
 import { Copy } from "../../parts/copy";
 import { Refusal } from "../../parts/said";
+import { Shipped } from "./shipped";
 
 async function textOf(id: number, signal: AbortSignal): Promise<string> {
   const answer = await track("config", fetch(`/api/queue/${id}/config`, { signal }));
@@ -42,7 +43,10 @@ export function Config({ run }: { run: Detail }) {
         <a class="button bare" href={`/api/queue/${run.id}/config`} download={`run-${run.id}.yaml`}>{t("log.download")}</a>
       </div>
       <div class="sides">
-        <Comparison ids={other && other !== run.id ? [other, run.id] : [run.id]} version={`${run.status} ${run.started_at} ${run.attempt}`} />
+        <div>
+          <Comparison ids={other && other !== run.id ? [other, run.id] : [run.id]} version={`${run.status} ${run.started_at} ${run.attempt}`} />
+          {run.spec.code && <Shipped key={run.spec.code} digest={run.spec.code} />}
+        </div>
         <pre role="group" tabIndex={0} aria-label={t("run.config")}>
           {mine?.trim() && mine.trimEnd().split("\n").map((line, i) => <div key={i}><Yaml line={line} /><Resolved line={line} values={values} /></div>)}
           {mine !== null && !mine.trim() && <div class="muted">{t("run.noconfig")}</div>}

@@ -45,6 +45,8 @@ type stamp struct {
 	Sizes map[string]int64 `json:"sizes"`
 	// Manifests is unset in the stamps of releases that exported no links and modes.
 	Manifests bool `json:"manifests"`
+	// Withheld is set if the run lacks private parts, which its owner may share later.
+	Withheld bool `json:"withheld,omitempty"`
 }
 
 // exporting is the export of one run.
@@ -81,6 +83,7 @@ func (x *exporter) run(ctx context.Context, e api.Experiment) (changed bool, mis
 		if !strings.HasPrefix(line, api.ExportWithheld) && !strings.HasPrefix(line, api.ExportLink) {
 			missing = path.Join(r.dir, api.ExportProblems)
 		}
+		next.Withheld = next.Withheld || strings.HasPrefix(line, api.ExportWithheld)
 		if strings.HasPrefix(line, api.ExportUnavailable) {
 			next.Attempt = fsm.Token{}
 		}
@@ -136,7 +139,7 @@ func (r *exporting) fetch(ctx context.Context, id uint64, last stamp) error {
 			last = stamp{}
 		}
 	}
-	if last.Attempt == lastAttempt(r.record) {
+	if last.Attempt == lastAttempt(r.record) && !last.Withheld {
 		r.sizes = last.Sizes // only its record has changed
 	} else if err := r.fetchContent(ctx, in, old); err != nil {
 		return err

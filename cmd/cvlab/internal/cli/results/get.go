@@ -31,7 +31,8 @@ func getCommand(env *cli.Env) *cobra.Command {
 		Use:   "get ID… [PATH] [-o DIR] | get [sweep:]ID:best [-o DIR]",
 		Short: "Download a run's files",
 		Long: `Download one file, one directory or all files that a run wrote. PATH is as its program wrote
-it, as "cvlab files" lists it, or a pattern. Every source of "cvlab run --file" works too.
+it, as "cvlab files" lists it, or a pattern. It may also be a file of the shipped code.
+Every source of "cvlab run --file" works too.
 
 Each file appears only after it is complete and its checksum is verified. Rerun the command to resume
 an interrupted download; files that are up to date are skipped. On a terminal, get asks before it
@@ -72,9 +73,6 @@ func listingHint(ctx context.Context, c *client.Client, q client.FilesQuery) str
 	}
 	if d.Spec.Nodes > 1 && q.Rank == 0 {
 		hint += "\nAnother of its machines may have it: add --rank 1"
-	}
-	if d.Spec.Code != "" && d.Status.Ended() {
-		hint += "\nIts shipped code is in the export of its project: cvlab project export " + term.Plain(term.ShellLine([]string{d.Project}))
 	}
 	return hint
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/http"
 	"path"
 	"strings"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/fsm/spec/cmdline"
+	"github.com/deveronica/cvlab/fsm/spec/pathref"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
 )
@@ -99,13 +101,20 @@ func (d download) getChosen(ctx context.Context, ios *term.IO, c *client.Client,
 	return d.notFound(ctx, c, found.Path)
 }
 
-// getPath downloads a path as it is listed or as the program wrote it, or else the only match for
-// it.
+// getPath downloads a path as it is listed or as the program wrote it, or else the shipped file
+// or the only match for it.
 func (d download) getPath(ctx context.Context, ios *term.IO, c *client.Client, wanted string) error {
 	if _, below, ok := strings.Cut(wanted, fmt.Sprintf("/runs/%d/work/", d.query.ID)); ok && path.IsAbs(wanted) {
 		wanted = below
 	}
-	origin, _ := ship.OriginOfExperiment(ctx, c, d.query.ID) // the listing reports an error
+	run, _ := c.Get(ctx, d.query.ID) // the listing reports an error
+	var code api.CodeSnapshot
+	var codeErr error
+	origin := pathref.Origin{}
+	if run.Spec.Code != "" {
+		code, codeErr = client.Get[api.CodeSnapshot](ctx, c, api.CodePath+"/"+run.Spec.Code, nil)
+		origin = ship.OriginOf(code)
+	}
 	spellings := origin.Spellings(wanted)
 	if len(spellings) == 0 || path.IsAbs(wanted) {
 		return exitcode.Usagef("Invalid path %q: expected a path inside the run directory. List files with: cvlab files %d", wanted, d.query.ID)
@@ -115,10 +124,18 @@ func (d download) getPath(ctx context.Context, ios *term.IO, c *client.Client, w
 			return err
 		}
 	}
+	for _, name := range spellings {
+		if err := d.getShipped(ctx, ios, c, run.Spec.Code, code.Files, name); !errors.Is(err, errNoSuchFile) {
+			return err
+		}
+	}
 	if !fs.ValidPath(wanted) {
-		return d.notFound(ctx, c, wanted)
+		return errors.Join(d.notFound(ctx, c, wanted), codeErr)
 	}
 	found, err := c.Locate(ctx, fmt.Sprintf("%d/%s", d.query.ID, wanted))
+	if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.Status == http.StatusForbidden {
+		return err
+	}
 	switch api.CauseOf(err) {
 	case api.CauseAmbiguousFile, api.CauseCheckpointDeleted:
 		return err
@@ -129,7 +146,7 @@ func (d download) getPath(ctx context.Context, ios *term.IO, c *client.Client, w
 			return err
 		}
 	}
-	return d.notFound(ctx, c, wanted)
+	return errors.Join(d.notFound(ctx, c, wanted), codeErr)
 }
 
 func (d download) notFound(ctx context.Context, c *client.Client, name string) error {

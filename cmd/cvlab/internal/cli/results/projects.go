@@ -50,18 +50,19 @@ func projectShowCommand(env *cli.Env) *cobra.Command {
 func projectSetCommand(env *cli.Env) *cobra.Command {
 	var metric, goal, keep, onResume, environment string
 	var read, unread []string
-	var dryRun bool
+	var dryRun, shareCode bool
 	c := &cobra.Command{
 		Use:   "set [NAME] [flags]",
 		Short: "Set a project's ranking metric, reading rules, file retention or your defaults",
 		Example: `  cvlab project set digits --metric val_loss   # set its ranking metric for all users
   cvlab project set digits --read 'mAP@all = {val/mAP}'   # read a metric from printed lines
+  cvlab project set digits --share-code        # let others read and rerun your code
   cvlab project set digits --keep 90d          # delete files 90 days after a run, except the best run's
   cvlab project set --keep 1y                  # default for projects without their own retention period`,
 		Args: cli.MaxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if !slices.ContainsFunc([]string{"metric", "goal", "read", "unread", "keep", "python", "on-resume"}, cmd.Flags().Changed) {
-				return cli.UsageError(cmd, "Missing --metric, --read, --unread or --keep, or a default: --python or --on-resume")
+			if !slices.ContainsFunc([]string{"metric", "goal", "read", "unread", "keep", "python", "on-resume", "share-code"}, cmd.Flags().Changed) {
+				return cli.UsageError(cmd, "Missing --metric, --read, --unread, --keep or --share-code, or a default: --python or --on-resume")
 			}
 			args, err := withDirectoryProject(env.IO, args)
 			if err != nil {
@@ -87,6 +88,9 @@ func projectSetCommand(env *cli.Env) *cobra.Command {
 				if cmd.Flags().Changed("python") {
 					patch.Environment = &environment
 				}
+				if cmd.Flags().Changed("share-code") {
+					patch.ShareCode = &shareCode
+				}
 				if len(read) > 0 {
 					patch.AddRules = &read
 				}
@@ -95,6 +99,8 @@ func projectSetCommand(env *cli.Env) *cobra.Command {
 				return cli.UsageError(cmd, "Missing project name for --python")
 			case cmd.Flags().Changed("on-resume"):
 				return cli.UsageError(cmd, "Missing project name for --on-resume")
+			case cmd.Flags().Changed("share-code"):
+				return cli.UsageError(cmd, "Missing project name for --share-code")
 			case metric != "":
 				return cli.UsageError(cmd, "Missing project name for --metric")
 			case goal != "":
@@ -117,6 +123,7 @@ func projectSetCommand(env *cli.Env) *cobra.Command {
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "show what --read would match, and change nothing")
 	c.Flags().StringVar(&onResume, "on-resume", "", "your own default of cvlab run --on-resume in this project; auto removes it")
 	c.Flags().StringVar(&environment, "python", "", "your own default of cvlab run --python in this project, such as gpu1:~/envs/vision; auto removes it")
+	c.Flags().BoolVar(&shareCode, "share-code", false, "let the project's readers read and rerun the code of all your runs in it, except for credential files; --share-code=false ends that")
 	c.Flags().StringVar(&keep, "keep", "", "how long to retain files after a run finishes: 90d, forever or default")
 	return c
 }
@@ -203,10 +210,17 @@ func showProject(env *cli.Env, cmd *cobra.Command, name string, patch api.Projec
 		}
 	}
 	display.PrintWarnings(env.IO, x.Warnings)
+	code := ""
+	if x.SharesCode || x.Private {
+		code = "shared with the project's readers"
+	} else if patch.ShareCode != nil {
+		code = "only you and administrators"
+	}
 	if x.Experiments == 0 {
 		fmt.Fprintf(env.Stdout, "%s: no runs yet\n", term.Plain(x.Name))
 		display.PrintField(env.IO, "environment", cmp.Or(x.Environment, "auto"))
 		display.PrintField(env.IO, "on-resume", cmp.Or(x.OnResume, "auto"))
+		display.PrintField(env.IO, "your code", cmp.Or(code, "only you and administrators"))
 		printRules(env.IO, x)
 		return nil
 	}
@@ -214,7 +228,7 @@ func showProject(env *cli.Env, cmd *cobra.Command, name string, patch api.Projec
 	display.PrintCounts(env.IO, x.Counts, 0)
 	for _, line := range []struct{ name, text string }{
 		{"best", bestText(x)}, {"metrics", strings.Join(x.Metrics, ", ")}, {"tags", strings.Join(x.Tags, ", ")}, {"notes", x.Notes},
-		{"environment", x.Environment}, {"on-resume", x.OnResume}, {"files", filesOfProject(x)}, {"readers", access.ReadersText(x.Private, x.Readers)},
+		{"environment", x.Environment}, {"on-resume", x.OnResume}, {"files", filesOfProject(x)}, {"readers", access.ReadersText(x.Private, x.Readers)}, {"your code", code},
 	} {
 		if line.text != "" && line.text != "-" {
 			display.PrintField(env.IO, line.name, line.text)

@@ -29,13 +29,6 @@ type Code interface {
 	File(ctx context.Context, digest, name string) (io.ReadCloser, error)
 }
 
-const (
-	// CodeList is the file of a shipped tree that lists the others, and says from which commit they
-	// come. Its files[].path and files[].link are read here: links that lead out of the tree are
-	// only there.
-	CodeList = ".cvlab/code.json"
-)
-
 // codeStore has each shipped tree that is needed here unpacked once. Runs get copies.
 type codeStore struct{ layout.Store }
 
@@ -43,7 +36,7 @@ func (s *codeStore) path(digest string) string { return filepath.Join(s.Home(dig
 
 // checkOut gives a run its own copy of a tree. Where the filesystem can, it shares blocks with ours
 // until one of them is written to.
-func (c *Hook) checkOut(ctx context.Context, digest, into string, reach reach) error {
+func (c *Hook) checkOut(ctx context.Context, digest, into string, fill func(ctx context.Context) error, reach reach) error {
 	s := &c.store
 	ctx, done := s.Together(ctx, digest)
 	defer done()
@@ -54,13 +47,25 @@ func (c *Hook) checkOut(ctx context.Context, digest, into string, reach reach) e
 	if err := os.RemoveAll(into); err != nil { // of a start that was broken off
 		return fmt.Errorf("copy the code: %w", err)
 	}
-	if err := copyTree(ctx, s.path(digest), into); err != nil {
+	if err := fill(ctx); err != nil {
 		return fmt.Errorf("copy the code: %w", err)
 	}
 	if err := complete(into, reach); err != nil {
 		return fmt.Errorf("copy the code: %w", err)
 	}
 	return nil
+}
+
+// borrow writes another user's code as its borrower may read it.
+func (c *Hook) borrow(ctx context.Context, user, digest, into string) error {
+	if err := os.Mkdir(into, 0o755); err != nil {
+		return err
+	}
+	root, err := os.OpenRoot(into)
+	if err != nil {
+		return err
+	}
+	return errors.Join(c.lender.BringCode(ctx, user, digest, root), root.Close())
 }
 
 func copyTree(ctx context.Context, from, to string) error {
@@ -80,13 +85,14 @@ func copyTree(ctx context.Context, from, to string) error {
 type Hook struct {
 	*hook.Node
 	source Code
+	lender Earlier // provides code that is not the user's own
 	store  codeStore
 	kitDir string
 }
 
 // New returns a hook that unpacks code below dir. kitDir is the machine's cvlab-kit, or "".
-func New(n *hook.Node, source Code, dir, kitDir string) *Hook {
-	return &Hook{Node: n, source: source, store: codeStore{layout.Store{Dir: dir}}, kitDir: kitDir}
+func New(n *hook.Node, source Code, lender Earlier, dir, kitDir string) *Hook {
+	return &Hook{Node: n, source: source, lender: lender, store: codeStore{layout.Store{Dir: dir}}, kitDir: kitDir}
 }
 
 // Name implements hook.Hook.
@@ -128,8 +134,14 @@ func (c *Hook) bringCode(ctx context.Context, o hook.Request, res *hook.Result) 
 	}
 	digest := o.Spec.Code
 	into := filepath.Join(job.Dir, layout.CodeDir)
+	fill := func(ctx context.Context) error {
+		if o.Spec.BorrowedCode {
+			return c.borrow(ctx, o.Experiment.User, digest, into)
+		}
+		return copyTree(ctx, c.store.path(digest), into)
+	}
 	err := o.WhileWanted(ctx, c.Replica, func(ctx context.Context) error {
-		return c.checkOut(ctx, digest, into, c.reachAs(job.Account))
+		return c.checkOut(ctx, digest, into, fill, c.reachAs(job.Account))
 	})
 	if err != nil {
 		return errors.Join(err, os.RemoveAll(into))

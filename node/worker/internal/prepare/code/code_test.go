@@ -130,7 +130,7 @@ func must(t *testing.T, err error) {
 
 // A pipe in place of a user's directory must not prevent a run from ending.
 func TestPruningWaitsForNoPipe(t *testing.T) {
-	c := New(&hook.Node{Dirs: layout.New(filepath.Join(t.TempDir(), layout.RunsDir))}, nil, "", "")
+	c := New(&hook.Node{Dirs: layout.New(filepath.Join(t.TempDir(), layout.RunsDir))}, nil, nil, "", "")
 	pipe, unused := filepath.Join(c.Dirs.OwnDir(1000), layout.InstalledDir), filepath.Join(c.Dirs.OwnDir(1001), layout.InstalledDir, "digest")
 	must(t, errors.Join(os.MkdirAll(unused, 0o700), os.MkdirAll(filepath.Dir(pipe), 0o700), syscall.Mkfifo(pipe, 0o600)))
 	release := time.AfterFunc(10*time.Second, func() { _ = os.WriteFile(pipe, nil, 0) })

@@ -21,7 +21,7 @@ import (
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 )
 
-// codeList is the part of the CodeList file that this package reads.
+// codeList is the part of codepath.List that this package reads.
 type codeList struct {
 	Commit string     `json:"commit"`
 	Files  []codeFile `json:"files"`
@@ -38,7 +38,7 @@ func (l codeList) origin() pathref.Origin {
 
 func readCodeList(dir string) (codeList, error) {
 	var list codeList
-	text, err := os.ReadFile(filepath.Join(dir, filepath.FromSlash(CodeList)))
+	text, err := os.ReadFile(filepath.Join(dir, filepath.FromSlash(codepath.List)))
 	if err == nil {
 		err = json.Unmarshal(text, &list)
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/codepath"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/fsm/spec/pathref"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
@@ -71,7 +72,7 @@ func (e *EarlierHook) originOf(ctx context.Context, a *fsm.Attempt) pathref.Orig
 	if s == nil || s.Code == "" || e.Code == nil {
 		return pathref.Origin{}
 	}
-	file, err := e.Code.File(ctx, s.Code, CodeList)
+	file, err := e.Code.File(ctx, s.Code, codepath.List)
 	if err != nil {
 		return pathref.Origin{}
 	}

@@ -24,7 +24,7 @@ func TestMain(m *testing.M) {
 // hookIn returns the hook of a node with the data directory dir.
 func hookIn(dir, boot string, source Code) *Hook {
 	n := &hook.Node{BootID: boot, Dirs: layout.New(filepath.Join(dir, "runs")), Logger: slog.New(slog.DiscardHandler)}
-	return New(n, source, filepath.Join(dir, "code"), "")
+	return New(n, source, nil, filepath.Join(dir, "code"), "")
 }
 
 func TestPowerLossAfterCodeIsUnpacked(t *testing.T) {

@@ -1,10 +1,10 @@
 package datasets
 
 import (
-	"fmt"
 	"path/filepath"
 	"slices"
 
+	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/lib/places"
 	"github.com/deveronica/cvlab/fsm"
 )
@@ -18,7 +18,7 @@ func Places(s *fsm.Spec) (list []places.Place) {
 		}
 		p := places.Place{Kind: places.Dataset, Layer: filepath.Join(hookName, in.Tree), Name: in.Dataset.Name, Dataset: in.Dataset.String(), Tree: in.Tree}
 		if names[p.Name] {
-			p.Name = fmt.Sprintf("%s-%s@%d", in.Dataset.Owner, p.Name, in.Version)
+			p.Name = runs.LongLayerName(in)
 		}
 		if in.Hub != "" { // signing in to a hub stores the user's token in its cache
 			p.Secrets = []string{"token", "stored_tokens"}

@@ -32,7 +32,7 @@ type prepared struct {
 // prepareRun starts an attempt with the given deletions and inherited files.
 func prepareRun(t *testing.T, deleted []string, inherited ...string) *prepared {
 	t.Helper()
-	r := &prepared{p: New(nil, nil, nil, code.New(nil, nil, t.TempDir(), ""))}
+	r := &prepared{p: New(nil, nil, nil, code.New(nil, nil, nil, t.TempDir(), ""))}
 	dir := t.TempDir()
 	r.o = hook.Request{Attempt: fsm.Attempt{Number: 2}, Spec: fsm.Spec{Code: "d1"}, Place: hook.Placement{Real: dir}}
 	for _, tree := range []string{r.p.code.Unpacked("d1"), filepath.Join(dir, layout.CodeDir)} {
