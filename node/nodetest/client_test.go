@@ -311,7 +311,7 @@ func (c calls) reports(x *client.Client, run uint64) {
 	c.check("RestoreReport", said, err, true)
 	report, err = x.Report(ctx, report.ID)
 	c.check("Report", report, err, report.Title == "Week 12")
-	page, err := readAll(x.ExportReport(ctx, report.ID, "ko"))
+	page, err := readAll(x.ExportReport(ctx, report.ID, "ko", true))
 	c.check("ExportReport", page, err, strings.Contains(page, `lang="ko"`) && strings.Contains(page, "<em>result</em>"))
 
 	view, err := x.SaveView(ctx, api.SavedViewRequest{Name: "Failed", Address: "/queue?state=failed"})

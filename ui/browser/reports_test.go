@@ -140,6 +140,34 @@ func TestAReportForTheGroupMeeting(t *testing.T) {
 	x.picture("report-export")
 }
 
+func TestOnlyTheAuthorExportsPrivateRuns(t *testing.T) {
+	l := newLab(t)
+	l.submit("minji", "cvlab: {command: train}", spec.Request{Project: "thesis", Name: "canary"})
+	l.apply("minji", &fsm.SetReaders{Project: "thesis", Add: []string{"minji", "jun"}})
+	l.apply("minji", &fsm.SaveReport{Title: new("Week"), Text: new("```table\nproject: thesis\n```")})
+	x := l.openAs("minji", fsm.Member, "/reports/1")
+	export := func(within, link string) string {
+		x.read(link, within)
+		return string(l.download(eval[string](x, `document.querySelector(`+quoted(within+" a[href*='/export']")+`).href`)))
+	}
+	exportWithoutSaving := func() {
+		eval[bool](x, `addEventListener("click", (e) => e.preventDefault()), true`)
+		x.click(".top a", "Export HTML")
+		x.read("The export omits the private runs of thesis", ".toasts")
+	}
+	exportWithoutSaving()
+	if strings.Contains(export(".top", "Export HTML"), "canary") || !strings.Contains(export(".toasts", "Export with private runs"), "canary") {
+		t.Error("want the private run only in the export that includes it")
+	}
+	x.click(".top [aria-haspopup]")
+	x.read("Export with private runs", ".menu")
+
+	x.become("jun", fsm.Member)
+	x.reload()
+	exportWithoutSaving()
+	x.until(`!document.querySelector(".toasts a")`)
+}
+
 func (l *lab) download(address string) []byte {
 	l.t.Helper()
 	r, err := http.NewRequestWithContext(l.t.Context(), http.MethodGet, address, nil)

@@ -65,6 +65,7 @@ var parameters = sync.OnceValue(func() map[string]parameter {
 		"key":                                    {kind: "string", about: "Exact series name, which may contain commas", many: true},
 		"index":                                  {kind: "integer", about: "X-Cvlab-Index of an earlier response; with wait, respond when something has changed since that index"},
 		"keys":                                   {kind: "string", about: "Comma-separated series names; defaults to all", many: true},
+		"include_private":                        {kind: "boolean", about: "Also export the runs of private projects other than the report's own; only for its author or an administrator"},
 		"language":                               {kind: "string", about: "Language of the text that cvlab adds", enum: []string{"en", "ko"}},
 		"limit":                                  {kind: "integer", about: "Maximum number of items"},
 		"max":                                    {kind: "integer", about: "Maximum number of bytes"},

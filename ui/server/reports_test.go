@@ -49,22 +49,40 @@ func TestTwoPeopleWriteAReport(t *testing.T) {
 	}
 }
 
-func TestAnExportHasWhatItsReaderMayRead(t *testing.T) {
+func TestAnExportOmitsPrivateRunsUnlessItsAuthorIncludesThem(t *testing.T) {
 	l := privateLab(t)
 	const png = "\x89PNG\r\n\x1a\ncanary"
 	l.files[l.state.View().Experiment(2).Token]["samples/epoch_1.png"] = &fstest.MapFile{Data: []byte(png), ModTime: time.Now()}
-	text := "![x](2/samples/epoch_1.png)\n```pictures\nruns: 2\n```\n```chart\nruns: 2, 4\n```"
-	path := fmt.Sprintf("/api/reports/%d/export", l.apply(&fsm.SaveReport{Title: new(`주간 보고: "a/b"`), Text: &text}).Saved)
+	const searches = "```chart\nsearch: user:ana\n```\n```table\nproject: skunkworks\n```\n```table\nsearch: user:ana\nby: lr\n```\n"
+	const text = searches + "![x](2/samples/epoch_1.png)\n```pictures\nruns: 2\n```\n```chart\nruns: 2, 4\n```"
+	save := func(author, project, text string) string {
+		return fmt.Sprintf("/api/reports/%d/export", l.Apply(t, author, &fsm.SaveReport{Title: new(`주간 보고: "a/b"`), Project: &project, Text: &text}).Saved)
+	}
+	path := save("ana", "", text)
 	picture := base64.StdEncoding.EncodeToString([]byte(png))
-	reader := l.want(200, "GET", path+"?language=ko", tokenViewer, "")
+	reader := l.want(200, "GET", path+"?language=ko&include_private=true", tokenAna, "")
 	if body := reader.Body.String(); strings.Count(body, picture) != 2 || !strings.Contains(body, "canary-name") || !strings.Contains(body, "cvlab에서 열기") {
-		t.Errorf("a reader gets %s", body)
+		t.Errorf("the author gets %s", body)
 	}
 	if h := reader.Header(); !strings.HasSuffix(h.Get("Content-Disposition"), "%EA%B3%A0-a-b.html") || !strings.HasPrefix(h.Get("Content-Security-Policy"), "sandbox") {
 		t.Errorf("headers %v", h)
 	}
-	if body := l.want(200, "GET", path, tokenBob, "").Body.String(); strings.Contains(body, picture) || strings.Contains(body, "canary") {
-		t.Errorf("another member gets %s", body)
+	l.want(403, "GET", path+"?include_private=true", tokenViewer, "")
+	l.want(200, "PATCH", "/api/readers", tokenAna, `{"project": "other", "add": ["vera"]}`)
+	for name, c := range map[string]struct{ path, token string }{
+		"the author": {path, tokenAna}, "a reader": {path, tokenViewer}, "an administrator": {path, tokenAdmin}, "another member": {path, tokenBob},
+		"an author who may not read them":     {save("bob", "", text) + "?include_private=true", tokenBob},
+		"a report of another private project": {save("ana", "other", text), tokenAna},
+	} {
+		body := l.want(200, "GET", c.path, c.token, "").Body.String()
+		leaks := strings.Contains(body, picture) || strings.Contains(body, "canary") || strings.Contains(body, privateProject)
+		// Only the two blocks that name a run say so, because the matches of a search are private.
+		if leaks || strings.Count(body, "in a private project") != 2 {
+			t.Errorf("%s gets %s", name, body)
+		}
+	}
+	if body := l.want(200, "GET", save("ana", privateProject, searches), tokenViewer, "").Body.String(); !strings.Contains(body, "canary-name") {
+		t.Errorf("a private project's report lacks its runs: %s", body)
 	}
 	l.want(400, "GET", path+"?language=de", tokenBob, "")
 }

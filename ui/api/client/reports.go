@@ -46,9 +46,14 @@ func (c *Client) RestoreReport(ctx context.Context, id uint64) (api.MessageAnswe
 	return answer[api.MessageAnswer](ctx, c, call{method: http.MethodPost, path: reportPath(id) + "/restore"})
 }
 
-// ExportReport returns a report as a single HTML file. language is en or ko.
-func (c *Client) ExportReport(ctx context.Context, id uint64, language string) (io.ReadCloser, error) {
-	resp, err := c.open(ctx, call{method: http.MethodGet, path: reportPath(id) + "/export", query: url.Values{"language": {language}}, accept: "text/html"})
+// ExportReport returns a report as a single HTML file. language is en or ko. The file omits the
+// runs of private projects other than the report's own, unless includePrivate is set.
+func (c *Client) ExportReport(ctx context.Context, id uint64, language string, includePrivate bool) (io.ReadCloser, error) {
+	query := url.Values{"language": {language}}
+	if includePrivate {
+		query.Set("include_private", "true")
+	}
+	resp, err := c.open(ctx, call{method: http.MethodGet, path: reportPath(id) + "/export", query: query, accept: "text/html"})
 	if err != nil {
 		return nil, err
 	}

@@ -276,6 +276,12 @@ func (s *Handlers) Export(w http.ResponseWriter, r *http.Request) error {
 	if x.Deleted() {
 		return deletedReport(x.ID)
 	}
+	switch {
+	case !handler.Flag(r, "include_private"):
+		v = v.WithoutPrivate(x.Project) // the author has chosen that project's readers as the report's
+	case !manages(handler.CallerOf(r), x.Authored):
+		return api.NewError(http.StatusForbidden, message.New("report.export_private", "user", x.Author, "report", x.ID))
+	}
 	o := report.ExportOptions{Language: message.Language(cmp.Or(r.URL.Query().Get("language"), "en")), Origin: strings.TrimSuffix(v.Delivery().Address, "/")}
 	if o.Language != message.English && o.Language != message.Korean {
 		return api.NewError(http.StatusBadRequest, message.New("report.choice_invalid", "option", "language", "choices", []string{"en", "ko"}))

@@ -34,6 +34,8 @@ export const reports = {
   "reports.copyof": "Copy of {title}",
   "reports.link": "Copy link",
   "reports.export": "Export HTML",
+  "reports.export.private": "Export with private runs",
+  "reports.export.omits": "The export omits the private runs of {projects}.",
   "reports.delete": "Delete",
   "reports.restore": "Restore",
   "reports.removed": "Deleted “{title}”",

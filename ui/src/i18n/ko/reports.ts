@@ -36,6 +36,8 @@ export const reports = {
   "reports.copyof": "{title} 사본",
   "reports.link": "링크 복사",
   "reports.export": "HTML 내보내기",
+  "reports.export.private": "비공개 실험 포함해 내보내기",
+  "reports.export.omits": "내보낸 파일에서 다음 프로젝트의 비공개 실험은 빠집니다: {projects}",
   "reports.delete": "삭제",
   "reports.restore": "복원",
   "reports.removed": "삭제됨: {title}",

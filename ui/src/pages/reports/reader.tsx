@@ -12,7 +12,7 @@ import { Empty } from "../../parts/empty";
 import { MenuButton } from "../../parts/menu";
 import { Refusal } from "../../parts/said";
 import { Skeleton } from "../../parts/skeleton";
-import { changes, exportPath, reportMenu, restore } from "./actions";
+import { changes, exportPath, noteOmitted, reportMenu, restore } from "./actions";
 import { pace } from "./blocks";
 import { Content } from "./content";
 import { readDraft } from "./draft";
@@ -37,7 +37,7 @@ export function Reader({ id }: { id: string }) {
     <div class="report-page">
       <Head title={report.title} help="reports">
         {edits && <a class="button" href={`/reports/${id}/edit`}>{t("reports.edit")}</a>}
-        {!report.deleted_at && <a class="button" href={exportPath(report.id)} download>{t("reports.export")}</a>}
+        {!report.deleted_at && <a class="button" href={exportPath(report.id)} download onClick={() => noteOmitted(report)}>{t("reports.export")}</a>}
         <MenuButton label={t("reports.more")} items={() => reportMenu(report)} />
       </Head>
       {report.deleted_at && <p class="banner">{t("reports.isdeleted", { time: when(report.deleted_at) })} <Act run={() => restore(report)}>{t("reports.restore")}</Act></p>}

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -230,6 +231,7 @@ func splitTitle(whole string) (title, text string) {
 
 func reportExportCommand(env *cli.Env) *cobra.Command {
 	var output, lang string
+	var includePrivate bool
 	c := &cobra.Command{
 		Use: "export ID", Short: "Export a report as a self-contained HTML file",
 		Args: cli.ExactArgs(1, "report ID\nList reports with: cvlab report list"),
@@ -238,7 +240,12 @@ func reportExportCommand(env *cli.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			body, err := c.ExportReport(ctx, id, cmp.Or(lang, string(cli.Language())))
+			if !includePrivate {
+				if err := notePrivateRuns(ctx, env.IO, c, id); err != nil {
+					return err
+				}
+			}
+			body, err := c.ExportReport(ctx, id, cmp.Or(lang, string(cli.Language())), includePrivate)
 			if err != nil {
 				return err
 			}
@@ -261,5 +268,24 @@ func reportExportCommand(env *cli.Env) *cobra.Command {
 	}
 	c.Flags().StringVarP(&output, "output", "o", "", "output file, or - for standard output (default: report-ID.html)")
 	c.Flags().StringVar(&lang, "language", "", "language of the generated labels: en or ko (default: the terminal's language)")
+	c.Flags().BoolVar(&includePrivate, "include-private", false, "also export the runs of private projects other than the report's own (author and administrators only)")
 	return c
+}
+
+// notePrivateRuns tells the user which of the runs that they see in a report its export omits.
+func notePrivateRuns(ctx context.Context, ios *term.IO, c *client.Client, id uint64) error {
+	r, err := c.Report(ctx, id)
+	if err != nil {
+		return err
+	}
+	omitted := slices.DeleteFunc(r.Content.PrivateProjects, func(project string) bool { return project == r.Project })
+	if len(omitted) == 0 {
+		return nil
+	}
+	remedy := "Only its author can include them"
+	if r.MayManage {
+		remedy = "To include them, add --include-private"
+	}
+	_, err = fmt.Fprintf(ios.Stderr, "The export omits the private runs of %s. %s\n", term.Plain(strings.Join(omitted, ", ")), remedy)
+	return err
 }
