@@ -33,7 +33,7 @@ func (x *tab) clearConfig() {
 // configIs waits until the draft has exactly this text.
 func (x *tab) configIs(text string) {
 	x.t.Helper()
-	x.until(`JSON.parse(localStorage.getItem("draft"))?.config === ` + quoted(text))
+	x.until(`JSON.parse(Object.entries(localStorage).find(([key]) => key.startsWith('draft "'))?.[1] ?? null)?.config === ` + quoted(text))
 }
 
 func TestExecute(t *testing.T) {
@@ -121,7 +121,7 @@ func TestExecute(t *testing.T) {
 		}
 	})
 	t.Run("a draft survives a reload, and a past submission is one click away", func(t *testing.T) {
-		x.until(`JSON.parse(localStorage.getItem("draft")).config.includes("optimizer: [adam, sgd]")`)
+		x.until(`JSON.parse(localStorage.getItem('draft "minji"')).config.includes("optimizer: [adam, sgd]")`)
 		x.goTo("/execute")
 		x.read("optimizer: [adam, sgd]", ".cm-content")
 		x.click(".recent a", "vit-small")
@@ -223,7 +223,7 @@ func TestKeysAreCompleted(t *testing.T) {
 	x.picture("completion")
 	x.press("Tab")
 	take("hi", "high")
-	x.until(`JSON.parse(localStorage.getItem("draft")).config.replaceAll("\n\n", "\n") === "agent: supervised\nmodel: res\ncvlab:\n  priority: high"`)
+	x.until(`JSON.parse(localStorage.getItem('draft "minji"')).config.replaceAll("\n\n", "\n") === "agent: supervised\nmodel: res\ncvlab:\n  priority: high"`)
 	x.add("#1 queued")
 	if got := l.asked(1).Priority; got != fsm.High {
 		t.Errorf("the config asks for high, and got %s", got)
@@ -242,7 +242,7 @@ func TestKeysAreCompleted(t *testing.T) {
 		_, err := chromedp.Call(ctx, input.InsertText, input.InsertTextParams{Text: "한"})
 		return err
 	})
-	x.until(`JSON.parse(localStorage.getItem("draft")).config === "한"`)
+	x.until(`JSON.parse(localStorage.getItem('draft "minji"')).config === "한"`)
 }
 
 func TestSearchFromItsTemplate(t *testing.T) {

@@ -51,7 +51,7 @@ func TestContinueAppliesToOneSubmission(t *testing.T) {
 
 func (x *tab) hasNoOrigin() {
 	x.t.Helper()
-	x.until(`!document.querySelector(".origin, .submit .tag") && !/"(from|name)":/.test(localStorage.getItem("draft"))`)
+	x.until(`!document.querySelector(".origin, .submit .tag") && !/"(from|name)":/.test(localStorage.getItem('draft "minji"'))`)
 }
 
 func TestWaysOutOfARerun(t *testing.T) {
@@ -123,6 +123,6 @@ func TestWaysOutOfARerun(t *testing.T) {
 			t.Errorf("the rerun asks for %+v", s)
 		}
 		x.hasNoOrigin()
-		x.until(`!localStorage.getItem("drafts").includes('"from"')`)
+		x.until(`!localStorage.getItem('drafts "minji"').includes('"from"')`)
 	})
 }

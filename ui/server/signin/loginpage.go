@@ -85,8 +85,12 @@ func (s *Handlers) showSignIn(w http.ResponseWriter, r *http.Request, status int
 	h := w.Header()
 	h.Set("Content-Type", "text/html; charset=utf-8")
 	policy := "default-src 'none'; style-src 'self'; img-src 'self'; form-action 'self'; frame-ancestors 'none'; base-uri 'none'"
-	if p.Token != "" {
-		sum := sha256.Sum256([]byte(copyScript))
+	if p.Token != "" || p.User != "" {
+		script := signOutScript
+		if p.Token != "" {
+			script = copyScript
+		}
+		sum := sha256.Sum256([]byte(script))
 		policy += "; script-src 'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'"
 	}
 	h.Set("Content-Security-Policy", policy)
@@ -163,6 +167,11 @@ const copyScript = `for (const button of document.querySelectorAll(".copyable bu
   };
 }`
 
+// signOutScript deletes the user's drafts, as ui/src/lib/drafts.ts does.
+const signOutScript = `document.forms[0].onsubmit = () => {
+  for (const key of Object.keys(localStorage)) if (/^(drafts?|report draft|notes)( |$)/.test(key)) localStorage.removeItem(key);
+};`
+
 func signInTemplate() *template.Template {
 	return template.Must(template.New("login").Parse(`<!doctype html>
 <html lang="{{.Text.lang}}"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width, initial-scale=1">
@@ -176,7 +185,8 @@ func signInTemplate() *template.Template {
 <p class="small">{{.Text.install}} <a href="/api/cluster/binary" download>{{.Text.download}}</a> · <a href="/help/install" target="_blank">{{.Text.others}}</a></p>
 <script>` + copyScript + `</script>
 <p><a class="button main" href="{{.Next}}">{{.Text.continue}}</a></p>
-{{else}}{{if .User}}<form method="post" action="/logout"><p>{{.Text.as}} <strong>{{.User}}</strong></p><button>{{.Text.out}}</button></form>{{end}}
+{{else}}{{if .User}}<form method="post" action="/logout"><p>{{.Text.as}} <strong>{{.User}}</strong></p><button>{{.Text.out}}</button></form>
+<script>` + signOutScript + `</script>{{end}}
 <form method="post" action="/login">
 {{if .Failed}}<p class="bad" role="alert">{{.Failed}}{{if .Hint}} · {{.Hint}}{{end}}</p>{{end}}
 <input type="hidden" name="next" value="{{.Next}}">

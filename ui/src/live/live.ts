@@ -1,6 +1,7 @@
 import { batch, computed, effect, signal } from "@preact/signals";
 import type { ClusterStatus, Device, Experiment, Hello, History, Me } from "../api.gen";
-import { get, oldestRead } from "../lib/http";
+import { adoptDrafts } from "../lib/drafts";
+import { get, oldestRead, Refused } from "../lib/http";
 import { Stream, type Link, type News } from "./stream";
 
 /** How the connection to the node that served this page is. */
@@ -208,7 +209,15 @@ export function connect(): void {
       anew.value++;
     });
   }
-  get<Me>("/api/me").then((who) => (me.value = who), () => {}); // the stream tells what is wrong
+  identify();
+}
+
+/** Finds out who is signed in. Pages with drafts wait for that, so it retries. The stream tells what is wrong. */
+function identify(): void {
+  get<Me>("/api/me").then((who) => {
+    adoptDrafts(who.user);
+    me.value = who;
+  }, (e) => (e instanceof Refused && e.status < 500) || setTimeout(identify, 2000));
 }
 
 /** The one script address that these pages may load by name; the policy of the document refuses all others. */

@@ -1,7 +1,10 @@
+import { computed, signal } from "@preact/signals";
 import type { AddRequest, CloneRequest, Draft as Stored } from "../../api.gen";
 import { et } from "../../i18n/execute";
+import { keyOf } from "../../lib/drafts";
 import { get } from "../../lib/http";
-import { kept } from "../../lib/keep";
+import { keepAs } from "../../lib/keep";
+import { me } from "../../live/live";
 import { toast } from "../../parts/toast";
 import { commandLine, configOf, type CommandLine } from "./command-line";
 import type { Value } from "./yaml";
@@ -37,9 +40,14 @@ export interface Draft {
 }
 
 /** The current draft, which survives a reload. */
-export const draft = kept<Draft>("draft", { config: "" });
+export const draft = signal<Draft>({ config: "" });
 /** Edited drafts that another draft has replaced, newest first. */
-export const shelved = kept<readonly Draft[]>("drafts", []);
+export const shelved = signal<readonly Draft[]>([]);
+computed(() => me.value?.user).subscribe((user) => {
+  if (!user) return;
+  keepAs(keyOf("draft", user), draft);
+  keepAs(keyOf("drafts", user), shelved);
+});
 const mostShelved = 10;
 /** Dismisses the toast about the last replacement. */
 let endNotice: (() => void) | undefined;

@@ -19,6 +19,7 @@ import { useRead } from "../../live/read";
 import { Act } from "../../parts/act";
 import { ask } from "../../parts/dialog";
 import { MenuButton } from "../../parts/menu";
+import { Skeleton } from "../../parts/skeleton";
 import { toast } from "../../parts/toast";
 import { configOf } from "./command-line";
 import { cloneOf, closeOrigin, commandOf, draft, isConfig, originTitle, replace, request, revise, shelved, submission, submitted, summary } from "./draft";
@@ -136,6 +137,10 @@ function isWhole(text: string, { topKeys }: Editing): boolean {
 }
 
 export default function Execute() {
+  return me.value ? <DraftEditor /> : <Skeleton rows={6} />; // drafts are per user
+}
+
+function DraftEditor() {
   const editorBox = useRef<HTMLDivElement>(null);
   const editor = useRef<Editor | null>(null);
   const [editing, setEditing] = useState<Editing | null>(null);

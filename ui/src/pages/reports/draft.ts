@@ -1,3 +1,4 @@
+import { keyOf } from "../../lib/drafts";
 import { me } from "../../live/live";
 
 /** The editable fields of a report. */
@@ -16,7 +17,7 @@ export interface Draft extends Fields {
   at: number;
 }
 
-const prefix = () => `report draft ${JSON.stringify(me.value?.user ?? "")} `;
+const prefix = () => `${keyOf("report draft", me.value?.user ?? "")} `;
 
 export function readDraft(key: string): Draft | null {
   try {

@@ -2,6 +2,7 @@ import { signal } from "@preact/signals";
 import { retag } from "../../actions/change";
 import type { Error as Problem, Experiment } from "../../api.gen";
 import { t } from "../../i18n/i18n";
+import { keyOf, ownerLeft } from "../../lib/drafts";
 import { Refused } from "../../lib/http";
 import { track } from "../../pending";
 import { toast } from "../../parts/toast";
@@ -159,9 +160,10 @@ const drafts = new Map<string, Draft>();
  * the same ID in an earlier cluster.
  */
 export function draftOf(user: string, e: Pick<Experiment, "id" | "created_at">): Draft {
-  const key = `notes ${user} ${e.id} ${e.created_at}`;
+  const key = `${keyOf("notes", user)} ${e.id} ${e.created_at}`;
   if (!drafts.has(key)) drafts.set(key, new Draft(e.id, key));
   return drafts.get(key)!;
 }
 
-addEventListener("pagehide", () => drafts.forEach((d) => d.leave()));
+// After a change of user, the cookie would save the text in the other one's name.
+addEventListener("pagehide", () => ownerLeft() || drafts.forEach((d) => d.leave()));

@@ -3,6 +3,7 @@ import { useState } from "preact/hooks";
 import type { MessageAnswer, UserRemoval, UsersAnswer } from "../../api.gen";
 import { said } from "../../i18n/i18n";
 import { sp } from "../../i18n/settingspages";
+import { endDrafts } from "../../lib/drafts";
 import { change } from "../../actions/change";
 import { me } from "../../live/live";
 import { useRead } from "../../live/read";
@@ -39,7 +40,10 @@ export function Removal({ user, close, changed }: UserDialogProps): JSX.Element 
   const remove = async (): Promise<void> => {
     const done = await change<MessageAnswer>("DELETE", userPath(user) + (recipient && `?give_to=${encodeURIComponent(recipient)}`));
     if (!done) return;
-    if (own) return location.assign("/login");
+    if (own) {
+      endDrafts();
+      return location.assign("/login");
+    }
     changed();
     if (done.removal?.cancel_command) return show(done);
     toast(said(done, "message"), { lasts: 8 });

@@ -2,9 +2,10 @@ import { useState } from "preact/hooks";
 import type { MessageAnswer, NewToken, TokenInfo, TokensAnswer } from "../../api.gen";
 import { said, t } from "../../i18n/i18n";
 import { sp } from "../../i18n/settingspages";
+import { endDrafts } from "../../lib/drafts";
 import { when } from "../../lib/format";
 import { change } from "../../actions/change";
-import { cluster, me } from "../../live/live";
+import { me } from "../../live/live";
 import { useRead } from "../../live/read";
 import { Act } from "../../parts/act";
 import { Copy } from "../../parts/copy";
@@ -25,6 +26,7 @@ export function Tokens() {
     if (!a.expired && !(await ask({ title: sp("tokens.revoke"), text: sp(own ? "tokens.own" : "tokens.gone", { user: a.user || sp("tokens.machine") }), yes: sp("tokens.revoke"), bad: true }))) return;
     const done = await change<MessageAnswer>("DELETE", `/api/tokens/${encodeURIComponent(a.id)}`);
     if (!done) return;
+    if (own) endDrafts();
     toast(said(done, "message"));
     read();
   };
@@ -32,7 +34,7 @@ export function Tokens() {
   return (
     <>
       {kinds.map((kind) => {
-        const rows = (answer?.tokens ?? []).toReversed().filter((a) => a.kind === kind && (!a.expired || kind === "user") && (kind !== "join" || a.uses > 0));
+        const rows = (answer?.tokens ?? []).toReversed().filter((a) => a.kind === kind && (!a.expired || kind === "user"));
         return (
           <section key={kind} class="box" data-kind={kind}>
             <header><h2>{sp(`tokens.${kind}`)}</h2><span class="space" />
@@ -49,7 +51,7 @@ export function Tokens() {
                     <tr key={a.id}>
                       {kind !== "join" && <td><b>{a.user}</b> {a.id === me.value?.token && <span class="tag">{sp("tokens.this")}</span>}<p class="muted small"><code>{a.id}</code>{a.parent && ` · ${sp("tokens.parent", { id: a.parent })}`}</p></td>}
                       <td data-label={kind === "join" ? sp("tokens.uses") : t("role")}>{kind === "join" ? a.uses : roleName(a.role)}</td>
-                      <td class="muted" data-label={sp("tokens.made")}>{when(a.created_at)}{a.by && a.by !== a.user && ` · ${cluster.value?.nodes?.find((n) => n.id === a.by)?.name ?? a.by}`}</td>
+                      <td class="muted" data-label={sp("tokens.made")}>{when(a.created_at)}{a.by && a.by !== a.user && ` · ${a.by}`}</td>
                       <td class={a.expired ? "warn" : "muted"} data-label={sp("tokens.ends")}>{a.expired ? sp("tokens.expired", { time: a.expires ? when(a.expires) : "" }) : a.expires ? when(a.expires) : sp("tokens.never")}</td>
                       <td class="actions"><Act class="bare bad" run={() => revoke(a)}>{sp(a.expired ? "tokens.delete" : "tokens.revoke")}</Act></td>
                     </tr>

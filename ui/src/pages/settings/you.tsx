@@ -2,6 +2,7 @@ import { singleKeys } from "../../lib/keys";
 import { theme, type Theme } from "../../app/look";
 import { language, setLanguage, t, type Language } from "../../i18n/i18n";
 import { sp } from "../../i18n/settingspages";
+import { endDrafts } from "../../lib/drafts";
 import { when } from "../../lib/format";
 import { me } from "../../live/live";
 import { Select } from "../../parts/select";
@@ -19,7 +20,7 @@ export function You() {
         {who && (
           <div class="choice">
             <span><b>{who.user}</b> <span class="tag">{sp(`role.${who.role}` as "role.admin")}</span>{who.expires && <p class="muted small">{sp("settings.until", { time: when(who.expires) })}</p>}</span>
-            <form method="post" action="/logout"><button>{sp("settings.signout")}</button></form>
+            <form method="post" action="/logout" onSubmit={() => endDrafts()}><button>{sp("settings.signout")}</button></form>
           </div>
         )}
       </section>
