@@ -27,23 +27,11 @@ type Banner struct {
 	URL, PublicURL string
 	// Mesh is the host:port that other machines use to join.
 	Mesh string
-	// Invitation is nil if no invitation was requested.
-	*Invitation
 }
 
-// Invitation holds credentials that grant access to anyone who reads them.
-type Invitation struct {
-	// Login is a single-use path that signs in an administrator.
-	Login string
-	// JoinToken lets a limited number of machines join within an hour. It is empty if the cluster
-	// could not create a token.
-	JoinToken string
-}
-
-// Banner waits until the node has a leader and returns the startup banner. The banner invites the
-// given number of machines and one administrator. It has no invitation if machines is
-//  0. It fails only when ctx is done.
-func (n *Node) Banner(ctx context.Context, machines int) (Banner, error) {
+// Banner waits until the node has a leader and returns the startup banner. It fails only when ctx
+// is done.
+func (n *Node) Banner(ctx context.Context) (Banner, error) {
 	if err := n.WaitForLeader(ctx, func(message.Message) {}); err != nil {
 		return Banner{}, err
 	}
@@ -55,17 +43,17 @@ func (n *Node) Banner(ctx context.Context, machines int) (Banner, error) {
 	if known := n.member.State().View().Node(n.member.ID()); known != nil {
 		w.Node = known.Name
 	}
-	if machines == 0 {
-		return w, nil
-	}
-	w.Invitation = &Invitation{Login: n.api.LoginLink()}
-	token, _, err := n.member.CreateJoinToken(ctx, n.o.Name, machines, time.Hour)
-	if err != nil {
-		n.o.Logger.WarnContext(ctx, "could not create a join token; create one with: cvlab token create --join", "error", err)
-		return w, ctx.Err()
-	}
-	w.JoinToken = token.String()
 	return w, nil
+}
+
+// LoginLink returns a single-use path that signs in an administrator.
+func (n *Node) LoginLink() string { return n.api.LoginLink() }
+
+// JoinToken creates a token with which some machines can join within an hour. It is in the node's
+// name, so removing the node revokes it.
+func (n *Node) JoinToken(ctx context.Context, machines int) (string, error) {
+	token, _, err := (&joins{n}).CreateJoinToken(ctx, n.member.ID(), machines, time.Hour)
+	return token, err
 }
 
 // WaitForLeader waits until the node has a leader. If it waits for an upgrade, or no member can

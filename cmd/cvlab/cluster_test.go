@@ -184,7 +184,7 @@ func TestJoinRefused(t *testing.T) {
 	foreign := other.joinToken(1, time.Hour)
 	l.eventually(10*time.Second, "a token to expire", func() bool {
 		out := founder.must("token", "list", "--json")
-		return strings.Contains(out, `"expired": true`)
+		return strings.Count(out, `"expired": true`) == 2 // and the used one
 	})
 	wrong := "x"
 	if good[len(good)-3] == 'x' {

@@ -96,8 +96,11 @@ func Start(t testing.TB, n int, change ...func(i int, o *node.Options)) *Lab {
 			c(i, &o)
 		}
 		if i > 0 {
-			w := l.Nodes[0].welcome()
-			o.Join, o.JoinToken = w.Mesh, w.JoinToken
+			token, err := l.Nodes[0].node.JoinToken(t.Context(), 1)
+			if err != nil {
+				t.Fatal(err)
+			}
+			o.Join, o.JoinToken = l.Nodes[0].welcome().Mesh, token
 		}
 		m.o = o
 		l.Nodes = append(l.Nodes, m)
@@ -219,7 +222,7 @@ func (m *Node) welcome() node.Banner {
 	m.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), Patience)
 	defer cancel()
-	w, err := m.node.Banner(ctx, 10)
+	w, err := m.node.Banner(ctx)
 	if err != nil {
 		m.t.Fatalf("wait for a leader of %s: %v", m.o.Name, err)
 	}

@@ -112,10 +112,10 @@ type TokenInfo struct {
 	User      string         `json:"user"`
 	Role      fsm.Role       `json:"role" openapi:"maybe-empty"`
 	Uses      int            `json:"uses"` // machines a join token may still admit
-	By        string         `json:"by"`
+	By        string         `json:"by"`   // the name of a user or machine
 	CreatedAt time.Time      `json:"created_at"`
 	Expires   *time.Time     `json:"expires"` // null: never
-	Expired   bool           `json:"expired"`
+	Expired   bool           `json:"expired"` // also for a join token that is used up
 	// Parent is the ID of the token that this one was created with, and ends with.
 	Parent string `json:"parent,omitempty"`
 }

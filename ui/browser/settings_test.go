@@ -97,6 +97,27 @@ func TestAddMachine(t *testing.T) {
 	}
 }
 
+func TestRegenerateRevokesTheFormerJoinToken(t *testing.T) {
+	l := newLab(t)
+	x := l.open("/add-machine")
+	x.click("button", "Generate command")
+	x.read("cvj1_join1_", ".command")
+	x.click("button", "Regenerate")
+	x.read("cvj1_join2_", ".command")
+	if l.state.View().AccessByID("join1") != nil {
+		t.Error("the former token is still valid")
+	}
+
+	x.allow("404") // it was revoked elsewhere
+	l.apply("minji", &fsm.Revoke{ID: "join2"})
+	x.click("button", "Regenerate")
+	x.read("cvj1_join3_", ".command")
+
+	l.apply("machinery", &fsm.Admit{Node: machine("gpu-4", "NVIDIA GeForce RTX 4090", 2, 24*gib), Access: "join3"})
+	x.read("The command has been used", ".steps")
+	x.until(`!/cvj1_|Expires/.test(document.querySelector(".steps").textContent)`)
+}
+
 // The first event that the page receives may already list the new machine.
 func TestAddMachineBeforeTheStreamConnects(t *testing.T) {
 	l := newLab(t)

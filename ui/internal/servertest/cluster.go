@@ -4,6 +4,7 @@ package servertest
 
 import (
 	"context"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -38,6 +39,7 @@ type Cluster struct {
 
 	Proposals, Barriers int
 
+	joinTokens       atomic.Int32
 	state            *fsm.State
 	freshness        cluster.Freshness
 	freshnessChanged chan struct{}
@@ -194,11 +196,12 @@ func (*Cluster) Age() time.Duration { return 40 * time.Millisecond }
 // RaiseVersion reports the newest state version.
 func (*Cluster) RaiseVersion(context.Context, string, string) (int, error) { return fsm.Newest, nil }
 
-// CreateJoinToken grants a token with the ID "join1".
+// CreateJoinToken grants tokens with the IDs "join1", "join2" and so on.
 func (c *Cluster) CreateJoinToken(_ context.Context, by string, uses int, ttl time.Duration) (string, *fsm.Access, error) {
-	a := fsm.Access{ID: "join1", Kind: fsm.AccessJoin, Secret: []byte("fedcba9876543210"), Uses: uses, ExpiresAt: time.Now().Add(ttl)}
+	id := "join" + strconv.Itoa(int(c.joinTokens.Add(1)))
+	a := fsm.Access{ID: id, Kind: fsm.AccessJoin, Secret: []byte("fedcba9876543210" + id), Uses: uses, ExpiresAt: time.Now().Add(ttl)}
 	_, err := c.Commit(fsm.Entry{By: by, Command: &fsm.Grant{Access: a}})
-	return "cvj1_join1_secret_check", &a, err
+	return "cvj1_" + id + "_secret_check", &a, err
 }
 
 // Leave returns LeaveErr.

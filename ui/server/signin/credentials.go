@@ -56,12 +56,23 @@ func (c *userCredentials) add(v fsm.View, a *fsm.Access) {
 	} else {
 		c.tokens++
 	}
-	if n := v.Node(a.By); n != nil && !n.Removed && strings.HasPrefix(a.ID, "node-") {
+	if n := machineOf(v, a); n != nil {
 		c.machines = append(c.machines, n.Name)
 		slices.Sort(c.machines)
 	} else if a.Role == fsm.Admin {
 		c.admin = true
 	}
+}
+
+// machineOf returns the machine whose own token a is, or nil. a may be nil.
+func machineOf(v fsm.View, a *fsm.Access) *fsm.Node {
+	if a == nil || !strings.HasPrefix(a.ID, "node-") {
+		return nil
+	}
+	if n := v.Node(a.By); n != nil && !n.Removed {
+		return n
+	}
+	return nil
 }
 
 // laterOf returns the credential that expires later. a may be nil.

@@ -34,9 +34,14 @@ func derive(view fsm.View, local, a, credential *fsm.Access) error {
 
 // tokenInfo describes a token without its secret.
 func tokenInfo(v fsm.View, a *fsm.Access, now time.Time) api.TokenInfo {
+	by := a.By
+	if n := v.Node(by); n != nil {
+		by = n.Name
+	}
+	isSpent := a.Kind == fsm.AccessJoin && a.Uses < 1
 	return api.TokenInfo{
-		ID: a.ID, Kind: a.Kind, User: a.User, Role: a.Role, Uses: a.Uses, By: a.By, CreatedAt: a.CreatedAt,
-		Expires: api.TimeOrNull(a.ExpiresAt), Expired: a.Expired(now) || v.Orphaned(a), Parent: a.Parent(),
+		ID: a.ID, Kind: a.Kind, User: a.User, Role: a.Role, Uses: a.Uses, By: by, CreatedAt: a.CreatedAt,
+		Expires: api.TimeOrNull(a.ExpiresAt), Expired: a.Expired(now) || isSpent || v.Orphaned(a), Parent: a.Parent(),
 	}
 }
 

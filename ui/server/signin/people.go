@@ -78,7 +78,13 @@ func (s *Users) createJoinToken(w http.ResponseWriter, r *http.Request, q api.To
 	if uses < 1 || uses > maxUses || ttl > maxJoinTTL {
 		return api.NewError(http.StatusUnprocessableEntity, message.New("api.join_token_limits", "limit", maxUses))
 	}
-	text, a, err := s.Joins.CreateJoinToken(r.Context(), handler.CallerOf(r).User, uses, ttl)
+	who := handler.CallerOf(r)
+	by := who.User
+	view := s.Cluster.State().View()
+	if n := machineOf(view, view.AccessByID(who.Access.ID)); n != nil {
+		by = n.ID // so that removing the machine revokes the token
+	}
+	text, a, err := s.Joins.CreateJoinToken(r.Context(), by, uses, ttl)
 	if err != nil {
 		return err
 	}
@@ -97,6 +103,9 @@ func (s *Users) createUserToken(w http.ResponseWriter, r *http.Request, q api.To
 	}
 	if q.Uses != 0 {
 		return api.NewError(http.StatusUnprocessableEntity, message.New("api.user_token_with_uses"))
+	}
+	if err := s.checkTokenRole(r, q.User, q.Role); err != nil {
+		return err
 	}
 	var ends time.Time
 	if q.TTL > 0 {

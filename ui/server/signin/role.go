@@ -55,6 +55,24 @@ func (s *Users) changeRole(w http.ResponseWriter, r *http.Request, name string, 
 	return handler.Done(w, message.All(said))
 }
 
+// checkTokenRole rejects a token that would change the role with which a user is listed. That role
+// is the highest of the user's valid tokens and sessions, so a lower one needs another beside it.
+func (s *Users) checkTokenRole(r *http.Request, name string, role fsm.Role) error {
+	_ = s.CatchUpWithLeader(r.Context()) // without a leader, the commit fails
+	view := s.Cluster.State().View()
+	status, listed, _ := accessStatus(view, name, credentialsByUser(view, s.Cluster.Now())[name])
+	isNew := status == api.UserNoAccess || status == api.UserRemoved
+	staysBelow := status == api.UserActive && listed.Allows(role)
+	command := "cvlab user role " + cmdline.ShellWord(name) + " " + string(role)
+	switch {
+	case isNew || staysBelow || role == listed:
+		return nil
+	case listed == "":
+		return api.NewError(http.StatusConflict, message.New("api.role_not_known", "user", name, "command", command))
+	}
+	return api.NewError(http.StatusConflict, message.New("api.role_not_by_token", "user", name, "now", message.Word(listed), "command", command))
+}
+
 // mayDemote returns an error if a user must remain an administrator. Demoting a node's account
 // would lock the commands on that machine out of administration.
 func (s *Users) mayDemote(r *http.Request, v fsm.View, name string) error {

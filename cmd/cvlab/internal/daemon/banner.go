@@ -18,19 +18,16 @@ import (
 )
 
 // printBanner prints startup information once the node is ready. It omits secrets when writing to
-// the journal, which is persistent and readable by others.
-func printBanner(ctx context.Context, ios *term.IO, n *node.Node, pages bool) error {
+// the journal, which is persistent and readable by others. Only a machine's first start creates a
+// join token.
+func printBanner(ctx context.Context, ios *term.IO, n *node.Node, pages, isFirstStart bool) error {
 	err := n.WaitForLeader(ctx, func(m message.Message) {
 		fmt.Fprintf(ios.Stderr, "cvlab: %s\n", term.PlainLines(m.String()))
 	})
 	if err != nil {
 		return nil // the node is exiting and reports the cause itself
 	}
-	invited := JoinUses
-	if inJournal(ios.Stdout) {
-		invited = 0
-	}
-	w, err := n.Banner(ctx, invited)
+	w, err := n.Banner(ctx)
 	if err != nil {
 		return nil // as above
 	}
@@ -45,24 +42,25 @@ func printBanner(ctx context.Context, ios *term.IO, n *node.Node, pages bool) er
 	if !w.Unable.IsZero() {
 		fmt.Fprintf(&b, "warning  this machine %s\n", term.PlainLines(w.Unable.String()))
 	}
-	switch w.Invitation {
-	case nil:
-		b.WriteString("sign in  cvlab open\nadd a machine: cvlab token create --join\n\n")
-	default:
-		if pages {
-			access.WriteSignIn(&b, w.URL, w.PublicURL, w.Login)
-		}
-		if w.JoinToken != "" {
-			fmt.Fprintf(&b, "add machines by running this on each (up to %d, valid for an hour):\n         CVLAB_JOIN_TOKEN=%s cvlab join %s\n", JoinUses, w.JoinToken, access.JoinAddress(w.Mesh))
-		}
-		b.WriteString("submit   cvlab run config.yaml\n\n")
+	showsSecrets := !inJournal(ios.Stdout)
+	if !showsSecrets {
+		b.WriteString("sign in  cvlab open\n")
+	} else if pages {
+		access.WriteSignIn(&b, w.URL, w.PublicURL, n.LoginLink())
 	}
+	joining := "add a machine: cvlab token create --join"
+	if showsSecrets && isFirstStart {
+		if token, err := n.JoinToken(ctx, JoinUses); err == nil { // otherwise that command reports the cause
+			joining = fmt.Sprintf("add machines by running this on each (up to %d, valid for an hour):\n         CVLAB_JOIN_TOKEN=%s cvlab join %s", JoinUses, token, access.JoinAddress(w.Mesh))
+		}
+	}
+	b.WriteString(joining + "\nsubmit   cvlab run config.yaml\n\n")
 	_, err = fmt.Fprint(ios.Stdout, b.String())
 	return err
 }
 
-// JoinUses is the number of machines that may join with the token that a node prints at startup. It
-// is enough for a room of machines.
+// JoinUses is the number of machines that may join with the token that a node prints at its first
+// start. It is enough for a room of machines.
 const JoinUses = 10
 
 // inJournal reports whether output to w goes to the systemd journal.

@@ -133,6 +133,7 @@ func runOnce(ctx context.Context, ios *term.IO, o node.Options, withParent bool,
 	if err := addSelfToPath(); err != nil {
 		return err
 	}
+	isFirstStart := !datadir.Admitted(o.DataDir)
 	opener := node.Opener{Options: o, Say: func(sentence string) { fmt.Fprintf(ios.Stderr, "cvlab: %s\n", term.PlainLines(sentence)) }}
 	n, err := opener.Open(ctx)
 	if errors.Is(err, node.ErrOption) {
@@ -145,7 +146,7 @@ func runOnce(ctx context.Context, ios *term.IO, o node.Options, withParent bool,
 	g.Go(func() error { return n.Run(ctx) })
 	g.Go(func() error {
 		if pendingJoin == nil {
-			return printBanner(ctx, ios, n, !o.NoUI)
+			return printBanner(ctx, ios, n, !o.NoUI, isFirstStart)
 		}
 		if err := n.WaitForLeader(ctx, func(message.Message) {}); err != nil {
 			return nil // the node has stopped, and Run returns the cause

@@ -106,6 +106,8 @@ type installation struct {
 	userUnit *systemd.Unit
 	// began says that the data directory has had a node before.
 	began bool
+	// replacesUnit says that the service was installed before.
+	replacesUnit bool
 	// move is the planned conversion, or nil.
 	move *datamove.Move
 	host *host
@@ -163,7 +165,8 @@ func runInstall(ctx context.Context, env *cli.Env, f *installFlags) (err error) 
 			}
 		}
 	}
-	fresh := !i.began || (i.here == nil && i.move == nil && systemd.InstalledWords(i.Path) == nil)
+	i.replacesUnit = systemd.InstalledWords(i.Path) != nil
+	fresh := !i.began || (i.here == nil && i.move == nil && !i.replacesUnit)
 	if err := i.host.saveEditedUnit(); err != nil {
 		return err
 	}

@@ -93,8 +93,9 @@ func report(ctx context.Context, ios *term.IO, i *installation, f *installFlags,
 	ios.Hint("Status: systemctl%s status %s\nLogs: journalctl%s -u %s", userFlag(i.User), i.Name, userFlag(i.User), i.Name)
 }
 
-// nextSteps prints a sign-in link and, on a cluster's only machine, how to add others. If signIn is
-// set, the link and the saved login are admin's, so that their experiments run as that account.
+// nextSteps prints a sign-in link and, at the first install on a cluster's only machine, how to add
+// others. If signIn is set, the link and the saved login are admin's, so that their experiments run
+// as that account.
 func nextSteps(ctx context.Context, ios *term.IO, i *installation, c *client.Client, status api.ClusterStatus, did outcome, admin account, signIn bool) error {
 	var b strings.Builder
 	defer func() { _, _ = fmt.Fprint(ios.Stdout, b.String()) }()
@@ -124,7 +125,8 @@ func nextSteps(ctx context.Context, ios *term.IO, i *installation, c *client.Cli
 		}
 	}
 	b.WriteString("\n" + link)
-	if len(status.Nodes) == 1 && !loopback(status.Nodes[0].Mesh) {
+	isFirstInstall := did == founded || !i.replacesUnit
+	if isFirstInstall && len(status.Nodes) == 1 && !loopback(status.Nodes[0].Mesh) {
 		t, err := c.CreateToken(ctx, api.TokenRequest{Kind: fsm.AccessJoin, Uses: daemon.JoinUses})
 		if err != nil {
 			return fmt.Errorf("create a join token: %w", err)

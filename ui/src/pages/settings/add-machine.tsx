@@ -1,12 +1,13 @@
 import "../../base";
 import { useMemo, useState } from "preact/hooks";
-import type { Added, ClusterStatus, Device, NewToken } from "../../api.gen";
+import type { Added, ClusterStatus, Device, NewToken, TokensAnswer } from "../../api.gen";
 import { Head } from "../../app/frame";
 import { t } from "../../i18n/i18n";
 import { bytes, duration, now } from "../../lib/format";
-import { get } from "../../lib/http";
+import { get, Refused, send } from "../../lib/http";
 import { change, reportFailure } from "../../actions/change";
 import { cluster, devices, experiments, me, take } from "../../live/live";
+import { useRead } from "../../live/read";
 import { Act } from "../../parts/act";
 import { Badge } from "../../parts/badge";
 import { Command } from "../../parts/copy";
@@ -26,12 +27,12 @@ export default function AddMachine() {
   const [host, port] = useMemo(() => /^(.*?):(\d+)$/.exec(here?.mesh ?? "")?.slice(1) ?? [here?.mesh || location.hostname, "8001"], [here?.mesh]) as [string, string];
   const peer = port === "8001" ? host : `${host}:${port}`;
   const arrived = before ? (c?.nodes ?? []).filter((n) => !before.has(n.id)) : [];
-  const left = code?.expires ? (Date.parse(code.expires) - now.value) / 1000 : 0;
   const begin = async () => {
     // The members are read before the token exists. The stream may be late, and then its first
     // event already lists the new machine.
     const status = await get<ClusterStatus>("/api/cluster").catch(reportFailure);
-    if (!status) return;
+    if (!status || (code && !(await revoke(code.id)))) return;
+    set(null);
     const made = await change<NewToken>("POST", "/api/tokens", { kind: "join", uses: 1, ttl: "1h" });
     if (!made) return;
     remember(new Set(status.nodes?.map((n) => n.id)));
@@ -49,9 +50,7 @@ export default function AddMachine() {
             <p class="muted">{t("add.program", { name: c?.answered.name ?? location.hostname })} <a href="/help/install">{t("add.other")}</a></p>
             {!code ? <p><Act class="main" run={begin}>{t("add.make")}</Act></p> : (
               <>
-                <Command text={code.install || `CVLAB_JOIN_TOKEN=${code.token} sudo -E ./cvlab install --join ${peer}`} />
-                <p class="muted small">{left > 0 ? t("add.valid", { time: duration(left) }) : <span class="warn">{t("add.over")}</span>} <button type="button" class="bare" onClick={() => void begin()}>{t("add.another")}</button></p>
-                <details><summary>{t("add.manual")}</summary><Command text={`CVLAB_JOIN_TOKEN=${code.token} cvlab join ${peer}`} /></details>
+                <JoinLine key={code.id} code={code} peer={peer} regenerate={begin} />
                 {/^(127\.|localhost|\[?::1)/.test(host) && <p class="warn">{t("add.loopback", { host })}</p>}
               </>
             )}
@@ -74,6 +73,32 @@ export default function AddMachine() {
           </li>
         </ol>
       </div>
+    </>
+  );
+}
+
+/** Revokes a token, and returns whether it is gone. */
+function revoke(id: string): Promise<boolean> {
+  return send("DELETE", `/api/tokens/${id}`).then(() => true, (e) => {
+    const isGone = e instanceof Refused && e.status === 404;
+    if (!isGone) reportFailure(e);
+    return isGone;
+  });
+}
+
+/** The commands that join with a token, for as long as it is valid. */
+function JoinLine({ code, peer, regenerate }: { code: NewToken; peer: string; regenerate: () => Promise<void> }) {
+  const { answer } = useRead<TokensAnswer>("/api/tokens", 10_000, [cluster.value?.nodes?.length]);
+  const listed = answer?.tokens?.find((a) => a.id === code.id);
+  const left = code.expires ? (Date.parse(code.expires) - now.value) / 1000 : 0;
+  const again = <Act class="bare" run={regenerate}>{t("add.another")}</Act>;
+  if (listed?.uses === 0) return <p class="muted small">{t("add.used")} {again}</p>;
+  if (left <= 0 || (answer && !listed)) return <p class="warn small">{t("add.over")} {again}</p>;
+  return (
+    <>
+      <Command text={code.install || `CVLAB_JOIN_TOKEN=${code.token} sudo -E ./cvlab install --join ${peer}`} />
+      <p class="muted small">{t("add.valid", { time: duration(left) })} {again}</p>
+      <details><summary>{t("add.manual")}</summary><Command text={`CVLAB_JOIN_TOKEN=${code.token} cvlab join ${peer}`} /></details>
     </>
   );
 }

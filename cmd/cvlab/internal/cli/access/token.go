@@ -61,7 +61,7 @@ machine. To add a user, run "cvlab user invite NAME".`,
 	c.Flags().IntVar(&r.Uses, "uses", 0, "number of machines that can join with the token (default 1)")
 	c.Flags().DurationVar(&ttl, "ttl", 0, "lifetime of the token (default: 1h for --join, unlimited for an administrator's --user, otherwise 90 days)")
 	c.Flags().StringVar(&r.User, "user", "", "create a token for scripts that act as this user (default: you)")
-	c.Flags().StringVar(&role, "role", "member", "role of the user: viewer, member or admin")
+	c.Flags().StringVar(&role, "role", "member", "role of the token, at most that of its user: viewer, member or admin")
 	return c
 }
 
@@ -151,7 +151,7 @@ func nextJoin(ctx context.Context, ios *term.IO, c *client.Client, r api.TokenRe
 	if t.Expires != nil {
 		good += ", expires " + t.Expires.Local().Format(time.DateTime)
 	}
-	ios.Hint("Paste this line on the new machine (%s):\n  %s\nOr run cvlab there by hand, without root:\n  CVLAB_JOIN_TOKEN=%s cvlab join %s", good, t.Install, t.Token, peer)
+	ios.Hint("Paste this line on the new machine (%s):\n  %s\nOr run cvlab there by hand, without root:\n  CVLAB_JOIN_TOKEN=%s cvlab join %s\nTo revoke it: cvlab token revoke %s", good, t.Install, t.Token, peer, t.ID)
 }
 
 func tokenListCommand(env *cli.Env) *cobra.Command {
