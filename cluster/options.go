@@ -66,6 +66,7 @@ type Options struct {
 type Founding struct {
 	Name     string          // shown to people
 	Accounts fsm.AccountRule // as whom experiments run; empty: the node's own account
+	Account  string          // as in fsm.Node, which Options.Self omits until the state version is known
 }
 
 // Joining is the wish to become a member of the cluster that Peer belongs to.

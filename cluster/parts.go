@@ -128,7 +128,7 @@ func newParts(o Options, log *slog.Logger, file *membership.FileStore, gossip *m
 		finishing: o.Finishing, foundedAs: o.foundedAs,
 	}
 	if o.Found != nil {
-		registration.accounts = o.Found.Accounts
+		registration.founding = *o.Found
 	}
 	versions := &stateVersions{id: id, log: log, tuning: t, state: state, diagnosis: diagnosis, proposals: proposals}
 	return parts{

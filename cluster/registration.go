@@ -30,8 +30,8 @@ type registration struct {
 	reads     *reads
 	proposals *proposals
 	finishing []fsm.Token
-	accounts  fsm.AccountRule // for a new cluster
-	foundedAs int             // for tests: initial state version; 0 for newest
+	founding  Founding // for a new cluster
+	foundedAs int      // for tests: initial state version; 0 for newest
 }
 
 // found writes the new cluster's name and keys. openRaft then bootstraps a log with only this
@@ -59,7 +59,9 @@ func (r *registration) found(ctx context.Context, f Founding) error {
 func (r *registration) commitFound(ctx context.Context) error {
 	f := r.file.Get()
 	version := cmp.Or(r.foundedAs, fsm.Newest)
-	data, err := fsm.Encode(fsm.Entry{By: r.id, Command: &fsm.Found{Cluster: f.ID, Name: f.Name, Node: r.location.Self(), Version: version, Accounts: r.accounts}})
+	self := r.location.Self()
+	self.Account = r.founding.Account
+	data, err := fsm.Encode(fsm.Entry{By: r.id, Command: &fsm.Found{Cluster: f.ID, Name: f.Name, Node: self, Version: version, Accounts: r.founding.Accounts}})
 	if err != nil {
 		return fmt.Errorf("create cluster: %w", err)
 	}

@@ -3,7 +3,7 @@ package fsm
 import "github.com/deveronica/cvlab/fsm/message"
 
 // AccountRule specifies the Unix account that experiments run under on machines whose node runs as
-// root. On other machines they run under the node's account.
+// root. On other machines they run under the node's account; see View.ClosedTo.
 type AccountRule string
 
 // Values of AccountRule.
@@ -40,6 +40,7 @@ type accountSettings struct {
 	IDs     IDRange     `json:"ids,omitzero"`       // usualIDs if unset
 	NextID  uint32      `json:"next_id,omitempty"`  // no lower ID in the range is free
 	MayGain bool        `json:"may_gain,omitempty"` // see RunAs
+	Shared  bool        `json:"shared_accounts,omitempty"`
 }
 
 // AccountSettings specifies the accounts that experiments run under.
@@ -47,6 +48,8 @@ type AccountSettings struct {
 	Rule    AccountRule
 	IDs     IDRange
 	MayGain bool
+	// Shared lets every member run under the account of a node. AccountOfNode implies it.
+	Shared bool
 }
 
 // Accounts returns the account settings, with defaults applied.
@@ -55,6 +58,7 @@ func (v View) Accounts() AccountSettings {
 	if s.Rule == "" {
 		s.Rule = AccountOfNode
 	}
+	s.Shared = v.meta.Shared || s.Rule == AccountOfNode || v.meta.version() < Version20
 	if s.IDs == (IDRange{}) {
 		s.IDs = usualIDs()
 	}
@@ -67,6 +71,7 @@ type SetAccounts struct {
 	Rule    AccountRule `json:"rule,omitempty"`
 	IDs     *IDRange    `json:"ids,omitempty"`
 	MayGain *bool       `json:"may_gain,omitempty"`
+	Shared  *bool       `json:"shared,omitempty" since:"20"`
 }
 
 // Kind implements Command.
@@ -94,6 +99,9 @@ func (c *SetAccounts) apply(t *tx) Result {
 	}
 	if c.MayGain != nil {
 		t.meta.MayGain = *c.MayGain
+	}
+	if c.Shared != nil {
+		t.meta.Shared = *c.Shared
 	}
 	return ok()
 }

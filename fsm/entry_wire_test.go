@@ -135,6 +135,8 @@ func grownCommands() map[string]fsm.Command {
 		"update-capability": &fsm.Update{Node: fsm.Node{ID: "NODEIDNODEIDNODEIDNODEIDNO", JoinedAt: epoch, GPUs: []fsm.GPU{{UUID: "GPU-1", Capability: "8.6"}}}},
 		"register-tree-targets": &fsm.RegisterTree{Node: "NODEIDNODEIDNODEIDNODEIDNO",
 			Tree: fsm.TreeInfo{ID: "t", Kind: fsm.TreeEnvironment, Owner: "ana", Platform: fsm.Platform{CUDA: "12.8", Targets: "sm_80 compute_90"}}},
+		"accounts-shared":    &fsm.SetAccounts{Shared: new(true)},
+		"update-account":     &fsm.Update{Node: fsm.Node{ID: "NODEIDNODEIDNODEIDNODEIDNO", JoinedAt: epoch, Account: "adm"}},
 		"transfer":           &fsm.Transfer{From: "ana", To: "bob"},
 		"scheduling-outside": &fsm.SetScheduling{AvoidOutside: new(true)},
 		"annotate-project":   &fsm.Annotate{Experiments: []uint64{7}, Project: "paper", Admin: true},

@@ -176,6 +176,12 @@ func (t *tx) describeMembership(c Command, r Result) message.Message {
 		return t.describeUpgrade(c)
 	case *SetAccounts:
 		now := t.view().Accounts()
+		if c.Shared != nil && *c.Shared {
+			return message.New("state.audit_accounts_shared")
+		}
+		if c.Shared != nil && !now.Shared {
+			return message.New("state.audit_accounts_closed")
+		}
 		if now.Rule == AccountOfNode {
 			return message.New("state.audit_accounts_node")
 		}

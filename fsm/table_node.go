@@ -49,6 +49,8 @@ type Node struct {
 	Platform Platform `json:"platform,omitzero" since:"17"`
 	// Capacity is what it offers to all runs together. It is zero until the node has reported it.
 	Capacity Resources `json:"capacity,omitzero" since:"17"`
+	// Account is the Unix account of its process, or empty until it has reported that.
+	Account string `json:"account,omitempty" since:"20"`
 
 	Draining bool      `json:"draining,omitempty"` // gets no new work
 	Removed  bool      `json:"removed,omitempty"`  // a tombstone: this key never comes back
@@ -69,6 +71,7 @@ type Node struct {
 func (n Node) With(old *Node) Node {
 	n.Draining, n.Removed, n.JoinedAt, n.Strikes, n.LostAt, n.Former = old.Draining, old.Removed, old.JoinedAt, old.Strikes, old.LostAt, old.Former
 	n.ReportedLost, n.StorageProblems = old.ReportedLost, old.StorageProblems
+	n.Account = cmp.Or(n.Account, old.Account) // a node omits it while it does not know the state version
 	return n
 }
 

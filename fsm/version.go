@@ -87,6 +87,7 @@ import (
 //	   files of unfinished runs are chosen when those end; checkpoints can be deleted on their own;
 //	   an idempotency key identifies the client's request, whatever a node derives from it
 //	20 a metric has one name, which goals, searches, views and reports get in place of former ones;
+//	   a node reports its account, which other users get only if that is allowed;
 //	   retention gives notice when a run that is read again loses a metric;
 //	   users share their code in a project, and a run may borrow it;
 //	   an attempt records the optional inputs without which it may start
@@ -159,6 +160,7 @@ func (c *Raise) apply(t *tx) Result {
 			t.beginBatchVerdicts()
 		case Version20:
 			t.migrateMetricNames()
+			t.beginSharedAccounts()
 		}
 		t.meta.Version = next
 	}

@@ -273,7 +273,7 @@ func (n *Node) openCluster(ctx context.Context) error {
 		DiskMeter: n.o.DiskMeter, Passes: n.o.Passes,
 	}
 	if n.o.Join == "" {
-		o.Found = &cluster.Founding{Name: n.o.ClusterName, Accounts: n.o.Accounts}
+		o.Found = &cluster.Founding{Name: n.o.ClusterName, Accounts: n.o.Accounts, Account: localtoken.Account()}
 	} else {
 		o.Join = &cluster.Joining{Peer: httpserver.FindMesh(ctx, n.o.Join)}
 		if n.o.JoinToken != "" {
@@ -404,7 +404,11 @@ func (n *Node) self() fsm.Node {
 	n.memberMu.Unlock()
 	var old *fsm.Node
 	if member != nil { // it is asked for while there is none yet
-		old = member.State().View().Node(member.ID())
+		v := member.State().View()
+		old = v.Node(member.ID())
+		if v.Version() >= fsm.Version20 {
+			self.Account = localtoken.Account()
+		}
 	}
 	if old != nil && awaited(r) {
 		self.GPUs = old.GPUs // they are not gone because their driver is slow, or hangs

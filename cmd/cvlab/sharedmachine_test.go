@@ -103,6 +103,9 @@ func (s *sharedMachine) up(as *person) {
 	s.start("up", "--accounts", "person", "--sim-gpus", "5", "--cpu-slots", "4")
 	l.t.Cleanup(l.end)
 	s.waitLed()
+	if as != nil {
+		s.must("cluster", "accounts", "--allow-shared")
+	}
 	for name, u := range s.people {
 		if u != as {
 			u.env = append(u.env, "CVLAB_SERVER_URL=http://"+s.HTTP, "CVLAB_TOKEN="+l.tokenOf(name))

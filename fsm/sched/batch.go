@@ -24,12 +24,14 @@ type demand struct {
 	siblings map[uint64][]uint64
 	// allowances holds the limits of the users and projects whose experiments were seen.
 	allowances allowances
+	// closed holds needKey.closed by user.
+	closed map[string]string
 }
 
 func newDemand(s *survey, plan *Plan, rs *reserver) demand {
 	d := demand{
 		s: s, plan: plan, reserver: rs, allowances: s.newAllowances(),
-		batches: map[uint64]*batch{}, needs: map[needKey]*need{}, siblings: map[uint64][]uint64{},
+		batches: map[uint64]*batch{}, needs: map[needKey]*need{}, siblings: map[uint64][]uint64{}, closed: map[string]string{},
 	}
 	for _, r := range s.runs {
 		if r.batch.Spec.MaxParallel > 0 {
@@ -81,6 +83,7 @@ func (d *demand) needOf(b *batch, q *fsm.Queued) *need {
 	k.leastMemory = e.LeastMemory
 	k.inputText = inputText(b.user, spec)
 	k.recipient = recipient
+	k.closed = d.closedTo(b.user)
 	k.account = d.s.outsiders[b.user]
 	if typical {
 		b.need = d.intern(k, b, spec, nil)

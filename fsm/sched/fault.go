@@ -233,21 +233,24 @@ func (ff faultFinder) elsewhere(n *fsm.Node, s fsm.Strike) bool {
 		return false
 	}
 	for other := range ff.view.Nodes() {
-		if other.ID != n.ID && !other.NoExec && !other.Draining && couldTake(ff.view, other, &b.Spec) {
+		if other.ID != n.ID && !other.NoExec && !other.Draining && couldTake(ff.view, other, b) {
 			return true
 		}
 	}
 	return false
 }
 
-func couldTake(v fsm.View, n *fsm.Node, spec *fsm.Spec) bool {
-	need := newNeed(v, keyOf(spec, len(n.GPUs) > 0), spec)
-	m := &machine{Node: n}
+func couldTake(v fsm.View, n *fsm.Node, b *fsm.Batch) bool {
+	k := keyOf(&b.Spec, len(n.GPUs) > 0)
+	k.closed = closedText(v, b.User)
+	return newNeed(v, k, &b.Spec).couldRunOn(n)
+}
+
+// couldRunOn reports whether a node could satisfy the need if it were idle and healthy.
+func (n *need) couldRunOn(node *fsm.Node) bool {
+	m := &machine{Node: node}
 	m.addCards()
-	if !need.admits(m) {
-		return false
-	}
-	return len(n.GPUs) >= need.gpus && (need.gpus > 0 || n.CPUSlots > 0)
+	return n.admits(m) && len(node.GPUs) >= n.gpus && (n.gpus > 0 || node.CPUSlots > 0)
 }
 
 // concerns reports whether the fault excludes the machine for a submission.

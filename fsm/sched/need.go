@@ -66,6 +66,8 @@ type needKey struct {
 	recipient uint64
 	// account is its user's entry in survey.outsiders: one's own work outside the queue keeps no GPU.
 	account string
+	// closed lists the machines whose account its user may not use; see closedText.
+	closed string
 	// harmed is set if its last attempt failed because of a neighbor, so it shares no GPU with a
 	// foreign process.
 	harmed bool

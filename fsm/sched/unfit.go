@@ -65,7 +65,7 @@ func (n *need) unfitNodes(matches []match) message.Message {
 		// A prerequisite that several machines lack is reported once, since its message includes
 		// the fix.
 		i := slices.IndexFunc(groups, func(g group) bool {
-			return g.state == v.unfit && (v.obstacle == lacksPrerequisite || v.lacking != noShortage)
+			return g.state == v.unfit && (v.obstacle == lacksPrerequisite || v.obstacle == closedAccount || v.lacking != noShortage)
 		})
 		if i < 0 {
 			i = len(groups)
@@ -108,6 +108,7 @@ const (
 	lacksKit                          // it has no cvlab-kit at all
 	lacksPrerequisite                 // an attempt has failed there for lack of something
 	lacksOutput                       // the output of earlier attempts is on the need's home
+	closedAccount                     // the user may not run under its account
 	unknownCapacity                   // it has not reported its cores and memory
 )
 
@@ -124,6 +125,8 @@ func (n *need) unfit(m *machine) (obstacle, message.Message) {
 		return unclassified, message.New("plan.node_not_requested")
 	case !m.out.IsZero():
 		return unclassified, m.out
+	case n.isClosed(m):
+		return closedAccount, whyClosed(m.Node)
 	case n.kit && !m.Kit && !m.KitProblem.IsZero():
 		return unclassified, message.New("plan.node_kit_broken", "problem", m.KitProblem)
 	case n.kit && !m.Kit:

@@ -73,6 +73,7 @@ func (ex *explainer) newWaitHistory(e *fsm.Experiment, a *fsm.Attempt) *waitHist
 	k := keyOf(b.spec, ex.s.hasGPU)
 	k.gpus = len(a.GPUs)
 	k.leastMemory = e.LeastMemory
+	k.closed = ex.demand.closedTo(b.user)
 	h := &waitHistory{
 		survey: ex.s, experiment: e, batch: b, need: newNeed(ex.s.view, k, b.spec),
 		suitable: map[string]*machine{}, holders: map[string]int{}, free: map[*machine]int{}, reserved: map[*machine]int{}, uncopied: map[*machine]int{}, gpus: map[fsm.Subject]int64{},

@@ -105,7 +105,7 @@ func (c *Cluster) Check(ctx context.Context) api.Check {
 		}
 	}
 	slices.SortStableFunc(all, func(a, b Finding) int { return cmp.Compare(b.Check, a.Check) }) // test jobs first
-	all = slices.Concat(all, judgeAccounts(shared), judgeScheduling(c.View()), judgeStorage(c.Storage(ctx)))
+	all = slices.Concat(all, judgeAccounts(shared, c.View().Accounts().Shared), judgeScheduling(c.View()), judgeStorage(c.Storage(ctx)))
 	return api.Check{OK: !slices.ContainsFunc(all, func(f Finding) bool { return !f.OK }), Findings: api.NonNil(all)}
 }
 
@@ -171,8 +171,9 @@ func (c *Cluster) testJob(ctx context.Context) (f Finding, user string) {
 }
 
 // judgeAccounts reports the machines on which experiments share an account. machines holds their
-// names by that account, and those on which experiments run as their users under "".
-func judgeAccounts(machines map[string][]string) (found []Finding) {
+// names by that account, and those on which experiments run as their users under "". allowed
+// is fsm.AccountSettings.Shared.
+func judgeAccounts(machines map[string][]string, allowed bool) (found []Finding) {
 	for _, user := range slices.Sorted(maps.Keys(machines)) {
 		names := strings.Join(machines[user], ", ")
 		fix := message.New("doctor.accounts_convert")
@@ -183,6 +184,8 @@ func judgeAccounts(machines map[string][]string) (found []Finding) {
 		case user == "" && len(machines) == 1:
 			found = append(found, passed(checkAccounts, message.New("cluster.accounts_person")))
 		case user == "":
+		case !allowed:
+			found = append(found, warning(checkAccounts, message.New("doctor.accounts_closed", "node", names, "account", user), message.New("doctor.accounts_closed_fix")))
 		case machines[""] != nil:
 			found = append(found, warning(checkAccounts, message.New("doctor.accounts_mixed", "node", names, "account", user), fix))
 		default:

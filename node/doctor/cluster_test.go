@@ -71,9 +71,10 @@ func TestChecksOfOtherMachines(t *testing.T) {
 }
 
 func TestJudgeAccounts(t *testing.T) {
-	expectFindings(t, judgeAccounts(map[string][]string{"": {"a", "b"}}), "ok: the user who submitted them")
-	expectFindings(t, judgeAccounts(map[string][]string{"": {"a"}, "adm": {"b", "c"}}), "warning: on b, c use the account adm, but those on other machines")
-	expectFindings(t, judgeAccounts(map[string][]string{"adm": {"a"}, "root": {"b"}}), "warning: --account root", "warning: cvlab cluster accounts person")
+	expectFindings(t, judgeAccounts(map[string][]string{"": {"a", "b"}}, false), "ok: the user who submitted them")
+	expectFindings(t, judgeAccounts(map[string][]string{"": {"a"}, "adm": {"b", "c"}}, true), "warning: on b, c use the account adm, but those on other machines")
+	expectFindings(t, judgeAccounts(map[string][]string{"adm": {"a"}, "root": {"b"}}, true), "warning: --account root", "warning: cvlab cluster accounts person")
+	expectFindings(t, judgeAccounts(map[string][]string{"": {"a"}, "adm": {"b"}}, false), "warning: on b use the account adm, so other users cannot run there")
 }
 
 func TestJudgeCertificate(t *testing.T) {

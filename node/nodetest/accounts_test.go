@@ -374,6 +374,17 @@ func TestAnOrdinaryUsersNode(t *testing.T) {
 	}
 	m := peoplesLab(t)
 	eve := newPerson(t, m, "eve")
+	m.WaitStatus(m.Run("true"), fsm.Completed) // the account's own user
+	_, submitted := eve.Add(t.Context(), api.AddRequest{Command: []string{"true"}, Device: "cpu"})
+	_, added := eve.AddDataset(t.Context(), api.DatasetRequest{Name: "home", Path: t.TempDir()})
+	for _, err := range []error{submitted, added} {
+		if err == nil || !strings.Contains(err.Error(), "eve cannot run on m1") {
+			t.Fatalf("before an administrator has allowed it: %v", err)
+		}
+	}
+	if _, err := m.Client().SetAccounts(t.Context(), api.AccountsPatch{AllowShared: new(true)}); err != nil {
+		t.Fatal(err)
+	}
 	if got := eve.says("id -u; stat -c %a " + m.DataDir() + "/token"); got != "30009\n600\n" {
 		t.Errorf("eve's experiment says %q", got)
 	}

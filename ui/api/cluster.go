@@ -76,6 +76,9 @@ type Accounts struct {
 	// AllowSetuid lets experiments gain privileges through setuid programs, which rootless
 	// containers need.
 	AllowSetuid bool `json:"allow_setuid"`
+	// AllowShared lets every member run on machines whose node is not root, and thus use the files
+	// of its account. The rule "node" implies it.
+	AllowShared bool `json:"allow_shared"`
 	// Account is the responding node's account. Sentence describes the effect of these settings on
 	// its machine.
 	Account  string `json:"account"`
@@ -91,6 +94,7 @@ type AccountsPatch struct {
 	FirstID     uint32 `json:"first_id,omitempty"`
 	LastID      uint32 `json:"last_id,omitempty"`
 	AllowSetuid *bool  `json:"allow_setuid,omitempty"`
+	AllowShared *bool  `json:"allow_shared,omitempty"`
 }
 
 // NodeRef identifies a node.

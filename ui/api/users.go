@@ -52,4 +52,6 @@ type Invitation struct {
 	// ID revokes the invitation, like the ID of a token.
 	ID      string    `json:"id"`
 	Expires time.Time `json:"expires"`
+	// Closed names the machines on which the user cannot run until Accounts.AllowShared is set.
+	Closed *Problem `json:"closed,omitempty"`
 }

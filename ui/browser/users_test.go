@@ -116,3 +116,31 @@ func TestAnInvitationLinkSignsIn(t *testing.T) {
 		t.Errorf("a member sees %d controls", n)
 	}
 }
+
+func TestAnInvitationAsksAboutASharedAccount(t *testing.T) {
+	l := newLab(t)
+	for n := range l.state.View().Nodes() {
+		changed := *n
+		changed.Account = "adm"
+		l.apply("machinery", &fsm.Update{Node: changed})
+	}
+	l.apply("machinery", &fsm.SetAccounts{Rule: fsm.AccountOfPerson})
+	x := l.open("/settings/users")
+	for _, c := range []struct {
+		user, button string
+		shared       bool
+	}{{"sua", "Do not allow", false}, {"tae", "Allow for all members", true}} {
+		x.click("button", "Invite")
+		x.see("dialog[open] input")
+		x.write(c.user)
+		x.click("dialog button", "Create link")
+		x.read("where all runs use the account adm", "dialog")
+		x.click("dialog button", c.button)
+		x.read("will not be shown again", "dialog")
+		if got := l.state.View().Accounts().Shared; got != c.shared {
+			t.Errorf("after %q, shared is %v", c.button, got)
+		}
+		x.click("dialog button", "Done")
+		x.closed()
+	}
+}

@@ -7,11 +7,13 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive/trees"
 	"github.com/deveronica/cvlab/executor/lib/chans"
+	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/server"
@@ -94,8 +96,14 @@ func (s *Scans) mayScan(ctx context.Context, order server.ScanOrder) error {
 	if err != nil {
 		return api.NewError(http.StatusConflict, plain(err))
 	}
-	if a == nil && s.opts.NoExec && !order.Admin && order.User != s.opts.NodeUser {
+	isSelf := func(n *fsm.Node) bool { return n.ID == s.self }
+	switch {
+	case a != nil || order.Admin || order.User == s.opts.NodeUser:
+	case s.opts.NoExec:
 		return api.NewError(http.StatusForbidden, message.New("scan.node_account", "node", s.name(), "user", s.opts.NodeUser))
+	case slices.ContainsFunc(s.view().ClosedTo(order.User), isSelf):
+		closed := message.New("cluster.accounts_closed", "user", order.User, "nodes", s.name(), "account", s.opts.NodeUser)
+		return api.NewError(http.StatusForbidden, closed, message.New("cluster.accounts_closed_hint"))
 	}
 	return nil
 }

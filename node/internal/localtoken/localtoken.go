@@ -97,7 +97,7 @@ func (c *Granter) grant(ctx context.Context) error {
 // Access is what the state holds of the token of a node's own machine.
 func Access(nodeID, token string) fsm.Access {
 	secret := sha256.Sum256([]byte(token))
-	return fsm.Access{ID: "node-" + nodeID[:12], Kind: fsm.AccessUser, User: Account(), Role: fsm.Admin, Secret: secret[:]}
+	return fsm.Access{ID: fsm.LocalTokenID(nodeID), Kind: fsm.AccessUser, User: Account(), Role: fsm.Admin, Secret: secret[:]}
 }
 
 func (c *Granter) entry(command fsm.Command) fsm.Entry {

@@ -15,7 +15,7 @@ import (
 // Accounts describes the accounts under which experiments run on this machine.
 func Accounts(v fsm.View) api.Accounts {
 	now := v.Accounts()
-	a := api.Accounts{Rule: now.Rule, FirstID: now.IDs.First, LastID: now.IDs.Last, AllowSetuid: now.MayGain, Account: localtoken.Account()}
+	a := api.Accounts{Rule: now.Rule, FirstID: now.IDs.First, LastID: now.IDs.Last, AllowSetuid: now.MayGain, AllowShared: now.Shared, Account: localtoken.Account()}
 	a.Sentence = a.Codes.Say("sentence", AccountsMessage(a, os.Geteuid() == 0))
 	return a
 }
@@ -23,6 +23,8 @@ func Accounts(v fsm.View) api.Accounts {
 // AccountsMessage describes a for users; root reports whether the node runs as root.
 func AccountsMessage(a api.Accounts, root bool) message.Message {
 	switch {
+	case !root && !a.AllowShared:
+		return message.New("cluster.accounts_own", "account", a.Account)
 	case !root:
 		return message.New("cluster.accounts_user", "account", a.Account)
 	case a.Rule == fsm.AccountOfPerson:

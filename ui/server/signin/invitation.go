@@ -10,6 +10,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/sched"
 	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
@@ -60,7 +61,11 @@ func (s *Users) InviteUser(w http.ResponseWriter, r *http.Request, q api.InviteR
 	if _, err := s.Propose(w, r, fsm.Entry{By: by, At: time.Now(), Command: &fsm.Grant{Access: a}}); err != nil {
 		return err
 	}
-	return handler.Answer(w, http.StatusCreated, api.Invitation{User: name, Role: a.Role, URL: s.publicURL(r, view) + "/login?code=" + code, ID: a.ID, Expires: a.ExpiresAt})
+	made := api.Invitation{User: name, Role: a.Role, URL: s.publicURL(r, view) + "/login?code=" + code, ID: a.ID, Expires: a.ExpiresAt}
+	if closed := sched.Closed(view, name, nil); !closed.IsZero() && a.Role.Allows(fsm.Member) {
+		made.Closed = new(api.NewProblem("", closed, message.New("cluster.accounts_closed_hint")))
+	}
+	return handler.Answer(w, http.StatusCreated, made)
 }
 
 // publicURL returns the URL at which another user opens the web UI: a configured one, or else the

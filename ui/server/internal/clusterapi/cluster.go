@@ -153,7 +153,7 @@ func (s *Handlers) Readyz(w http.ResponseWriter, r *http.Request) error {
 
 // SetAccounts configures the OS accounts under which experiments run.
 func (s *Handlers) SetAccounts(w http.ResponseWriter, r *http.Request, q api.AccountsPatch) error {
-	c := &fsm.SetAccounts{Rule: q.Rule, MayGain: q.AllowSetuid}
+	c := &fsm.SetAccounts{Rule: q.Rule, MayGain: q.AllowSetuid, Shared: q.AllowShared}
 	if q.FirstID != 0 || q.LastID != 0 {
 		c.IDs = &fsm.IDRange{First: q.FirstID, Last: q.LastID}
 	}

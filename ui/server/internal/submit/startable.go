@@ -15,6 +15,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/sched"
 	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
@@ -22,6 +23,14 @@ import (
 
 // surveyTime is how long a submission waits to learn whether any machine can start it.
 const surveyTime = 2 * time.Second
+
+// machinesAllow rejects a submission that only machines closed to the caller could run.
+func machinesAllow(v fsm.View, r *http.Request, s *fsm.Spec) error {
+	if closed := sched.Closed(v, handler.CallerOf(r).User, s); !closed.IsZero() {
+		return api.NewError(http.StatusForbidden, closed, message.New("cluster.accounts_closed_hint"))
+	}
+	return nil
+}
 
 // prerequisite returns what a spec needs to find on its machine, and the message for its absence.
 // The message is zero if there is nothing to check.

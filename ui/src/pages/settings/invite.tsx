@@ -1,7 +1,7 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import type { Invitation, User } from "../../api.gen";
-import { t } from "../../i18n/i18n";
+import type { Accounts, Invitation, User } from "../../api.gen";
+import { said, t } from "../../i18n/i18n";
 import { sp } from "../../i18n/settingspages";
 import { when } from "../../lib/format";
 import { change } from "../../actions/change";
@@ -16,6 +16,23 @@ export function Invite({ user, close, changed }: { user: User | undefined; close
     show(await change<Invitation>("POST", "/api/users", { user: user?.name ?? fields["user"], role: fields["role"], again: !!user }));
     changed();
   };
+  if (made?.closed) {
+    const { closed, ...link } = made;
+    const proceed = (): void => show(link);
+    const allow = async (): Promise<void> => {
+      if (await change<Accounts>("PATCH", "/api/cluster/accounts", { allow_shared: true })) proceed();
+    };
+    return (
+      <Dialog key="shared" title={sp("invite.shared.title")} close={proceed}>
+        <p class="warn">{said(closed, "message")}</p>
+        <p>{sp("invite.shared.what")}</p>
+        <div class="ends">
+          <button type="button" onClick={() => void allow()}>{sp("invite.shared.allow")}</button>
+          <button type="button" class="main" onClick={proceed} autoFocus>{sp("invite.shared.keep")}</button>
+        </div>
+      </Dialog>
+    );
+  }
   if (made) {
     return (
       <Dialog key="link" title={sp("invite.for", { user: made.user })} close={close}>

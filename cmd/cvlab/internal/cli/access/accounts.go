@@ -16,7 +16,7 @@ import (
 // AccountsCommand returns "cvlab cluster accounts".
 func AccountsCommand(env *cli.Env) *cobra.Command {
 	var ids string
-	var setuid bool
+	var setuid, shared bool
 	c := &cobra.Command{
 		Use:   "accounts [person|node]",
 		Short: "Show or set the Unix account that runs use",
@@ -25,7 +25,10 @@ change applies to runs that start afterward.
 
   person   Run as the submitting user: the account of the same name, the one set with
            "cvlab user account", or a dedicated user ID if the machine has neither.
-  node     Run as the cvlab service's account, root. Every member gets full control of every machine.`,
+  node     Run as the cvlab service's account, root. Every member gets full control of every machine.
+
+Where cvlab does not run as root, all runs use its account. Other users can run there only after
+--allow-shared, which gives every member that account's files.`,
 		Args: cli.MaxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, err := env.Connect()
@@ -47,6 +50,9 @@ change applies to runs that start afterward.
 			if cmd.Flags().Changed("allow-setuid") {
 				change.AllowSetuid = &setuid
 			}
+			if cmd.Flags().Changed("allow-shared") {
+				change.AllowShared = &shared
+			}
 			var now api.Accounts
 			if change == (api.AccountsPatch{}) {
 				s, err := c.Cluster(cmd.Context())
@@ -60,6 +66,9 @@ change applies to runs that start afterward.
 			text := now.Sentence
 			if now.Rule == fsm.AccountOfPerson {
 				text += fmt.Sprintf("\nUsers without a Unix account get user IDs %d-%d", now.FirstID, now.LastID)
+				if now.AllowShared {
+					text += "\nEvery member may run on machines without root"
+				}
 				if now.AllowSetuid {
 					text += "\nRuns may gain privileges through setuid programs"
 				}
@@ -73,6 +82,7 @@ change applies to runs that start afterward.
 	}
 	c.Flags().StringVar(&ids, "ids", "", "range of user IDs for users without a Unix account, such as 2100000000-2100099999")
 	c.Flags().BoolVar(&setuid, "allow-setuid", false, "allow runs to gain privileges through setuid programs (needed by rootless containers)")
+	c.Flags().BoolVar(&shared, "allow-shared", false, "let every member run on machines without root, under the cvlab service's account")
 	return c
 }
 

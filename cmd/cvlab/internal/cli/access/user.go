@@ -127,7 +127,9 @@ func userInviteCommand(env *cli.Env) *cobra.Command {
 		Short: "Create a one-time invitation link for a user",
 		Long: `Print a link that signs a new user in to the web UI and gives them a token for the command line. Without a browser, they pass it to "cvlab login". The link works once, on any machine of the cluster.
 
-Use the name of their Unix account, if they have one, so that their runs use it.`,
+Use the name of their Unix account, if they have one, so that their runs use it.
+
+On a machine where cvlab does not run as root, their runs would have the files of its account. The command asks once whether to allow that. A script allows it with "cvlab cluster accounts --allow-shared".`,
 		Example: `  cvlab user invite ana
   cvlab user invite guest --role viewer --ttl 1d
 
@@ -141,11 +143,16 @@ Use the name of their Unix account, if they have one, so that their runs use it.
 					return made, err
 				}
 			}
-			made, err = c.InviteUser(ctx, q)
-			if err == nil && term.IsTerminal(env.Stdout) {
+			if made, err = c.InviteUser(ctx, q); err != nil {
+				return made, err
+			}
+			if term.IsTerminal(env.Stdout) {
 				command = invitationCommand(ctx, c, made.URL)
 			}
-			return made, err
+			if made.Closed != nil && !env.JSON {
+				askToShare(ctx, env.IO, c, made.Closed)
+			}
+			return made, nil
 		}, func(ios *term.IO, made api.Invitation) error {
 			if _, err := fmt.Fprintln(ios.Stdout, term.Plain(made.URL)); err != nil {
 				return err
@@ -159,6 +166,22 @@ Use the name of their Unix account, if they have one, so that their runs use it.
 	c.Flags().Var(&q.TTL, "ttl", "lifetime of the link, at most 7d (default: 7d)")
 	c.Flags().BoolVar(&q.Again, "again", false, "create a new link for a user who already exists")
 	return c
+}
+
+// askToShare offers to open the machines that are closed to an invited user. It only prints errors,
+// because the link exists by now and is shown only once.
+func askToShare(ctx context.Context, ios *term.IO, c *client.Client, closed *api.Problem) {
+	fmt.Fprintf(ios.Stderr, "warning: %s\n", term.Plain(closed.Message))
+	yes, err := ios.Confirm(ctx, "Let every member run there, and read and change those files, including keys and the administrator token?")
+	if yes {
+		_, err = c.SetAccounts(ctx, api.AccountsPatch{AllowShared: new(true)})
+	}
+	if err != nil {
+		fmt.Fprintf(ios.Stderr, "warning: %s\n", term.Plain(err.Error()))
+	}
+	if err != nil || !yes {
+		fmt.Fprintf(ios.Stderr, "         %s\n", term.Plain(closed.Hint))
+	}
 }
 
 func userRoleCommand(env *cli.Env) *cobra.Command {
