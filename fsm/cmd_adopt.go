@@ -24,6 +24,7 @@ func (c *NewRecoveryEpoch) apply(t *tx) Result {
 	if t.meta.NextID != 0 {
 		t.meta.NextID += forgottenIDs
 	}
+	t.holdLostInBackup()
 	return ok()
 }
 

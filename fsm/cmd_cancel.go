@@ -125,6 +125,9 @@ func (c *Release) apply(t *tx) Result {
 		if e.Status != Held {
 			return message.New("state.not_held", "experiment", e.ID, "status", message.Word(e.Status))
 		}
+		if why := t.view().lostInBackup(e); !why.IsZero() {
+			return why
+		}
 		e.Status, e.Message, e.NotBefore = Pending, message.Message{}, time.Time{}
 		e.Downed = nil
 		t.storeExperiment(e) // an administrator may release a removed user's experiment
@@ -174,7 +177,7 @@ func (c *Retry) apply(t *tx) Result {
 		if why := t.view().BlockedByData(e); !why.IsZero() && !waits && t.meta.version() >= Version18 {
 			return why
 		}
-		if why := t.view().cannotRunAgain(e.User, e.ID, t.view().Spec(e)); !why.IsZero() {
+		if why := cmp.Or(t.view().lostInBackup(e), t.view().cannotRunAgain(e.User, e.ID, t.view().Spec(e))); !why.IsZero() {
 			return why
 		}
 		if c.TimeLimit != nil {

@@ -158,6 +158,7 @@ func (t *tx) putExperiment(e *Experiment) {
 }
 
 func (t *tx) storeExperiment(e *Experiment) {
+	t.holdIfLostInBackup(e)
 	e.ModifyIndex, e.Message = t.index, t.stored(e.Message)
 	e.dropTerms()
 	t.noteQueued(e)

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"iter"
 )
 
 // snapshotFormat is the version of the snapshot's lines; it grows only when an older program could misread them.
@@ -82,7 +83,9 @@ func newRecord(table string) any {
 }
 
 // Write writes the whole view as lines of JSON: a header, the records, and an end with count and checksum.
-func (v View) Write(w io.Writer) error {
+func (v View) Write(w io.Writer) error { return v.write(w, v.each) }
+
+func (v View) write(w io.Writer, records iter.Seq2[string, any]) error {
 	out := bufio.NewWriter(w)
 	sum := sha256.New()
 	lines := 0
@@ -99,7 +102,7 @@ func (v View) Write(w io.Writer) error {
 	if err := put(append(header, '\n')); err != nil {
 		return err
 	}
-	if err := v.writeRecords(put); err != nil {
+	if err := writeRecords(records, put); err != nil {
 		return err
 	}
 	if _, err := out.Write(endLine(lines, sum.Sum(nil))); err != nil {
@@ -126,9 +129,9 @@ const (
 )
 
 // writeRecords hands on one line for each record; a line is good until the next.
-func (v View) writeRecords(put func(line []byte) error) error {
+func writeRecords(records iter.Seq2[string, any], put func(line []byte) error) error {
 	var line []byte
-	for table, r := range v.each {
+	for table, r := range records {
 		record, err := json.Marshal(r)
 		if err != nil {
 			return fmt.Errorf("write snapshot: %s: %w", table, err)
@@ -145,6 +148,6 @@ func (v View) writeRecords(put func(line []byte) error) error {
 // Digest is the SHA-256 of all records; two replicas at the same log index have the same.
 func (v View) Digest() [32]byte {
 	sum := sha256.New()
-	must(v.writeRecords(func(line []byte) error { _, err := sum.Write(line); return err }))
+	must(writeRecords(v.each, func(line []byte) error { _, err := sum.Write(line); return err }))
 	return [32]byte(sum.Sum(nil))
 }

@@ -85,6 +85,8 @@ type Batch struct {
 	Spec  Spec   `json:"spec"`
 	// FormerProjects lists the projects that it was moved from, whose secrets its files may contain.
 	FormerProjects []string `json:"former_projects,omitempty"`
+	// Removed names the credentials that Spec has lost in a backup. Its experiments cannot start.
+	Removed []string `json:"removed,omitempty"`
 	// Extensions locates the trials that were added to a search. Count includes them.
 	Extensions []Extension `json:"extensions,omitempty"`
 	// Program is Spec.Program, which the order of the queue would else work out again and again. No snapshot has it.

@@ -49,6 +49,33 @@ func TestBackupAndRestore(t *testing.T) {
 	l.ended(fresh, running, fsm.Completed)
 }
 
+// Nothing that a real run reports puts its key into a backup.
+func TestARunWithAKeyAfterARestore(t *testing.T) {
+	needs.Slow(t)
+	t.Parallel()
+	l := newLab(t, 1, "--cpu-slots", "1")
+	old, file := l.machines[0], filepath.Join(l.dir, "lab.backup")
+	job := append(say("--env HF_TOKEN=canary-0123456789 -- sh -c"), `echo "ValueError: bad key $HF_TOKEN" >&2; test "$HF_TOKEN" = supplied-42`)
+	l.ended(old, old.added(t, job...), fsm.Failed)
+	old.added(t, append(say("--hold"), job...)...)
+	old.must("admin", "backup", file)
+	old.kill()
+	if text, err := os.ReadFile(file); err != nil || strings.Contains(string(text), "canary") || !strings.Contains(string(text), "bad key") {
+		t.Errorf("%v in the backup:\n%s", err, text)
+	}
+
+	fresh := l.machine("m2", "--cpu-slots", "1")
+	fresh.must("admin", "restore", file, "--name", "m2")
+	fresh.restart()
+	fresh.expect(t, 0, say("why 2"), "HF_TOKEN", "cvlab rerun 2 --env")
+	fresh.expect(t, exitFailed, say("release 2"), "HF_TOKEN")
+	if _, errs, code := fresh.cvlab("rerun", "2"); code == 0 || !strings.Contains(errs, "HF_TOKEN") {
+		t.Errorf("a rerun without the value: exit code %d, %s", code, errs)
+	}
+	fresh.must("rerun", "2", "--env", "HF_TOKEN=supplied-42")
+	l.ended(fresh, "3", fsm.Completed)
+}
+
 // Secrets are in no backup and no log. They outlive a recovery; after a restore elsewhere they are named, and work once they are set again.
 func TestSecretsAfterRecoverAndRestore(t *testing.T) {
 	needs.Slow(t)

@@ -150,7 +150,6 @@ func Hidden(s *fsm.Spec, submission uint64) *fsm.Spec {
 		return &h
 	}
 	first := map[string]string{}
-	var everywhere []string
 	for _, x := range secrets {
 		if first[x.Text] != "" {
 			continue
@@ -159,25 +158,30 @@ func Hidden(s *fsm.Spec, submission uint64) *fsm.Spec {
 		if submission > 0 {
 			first[x.Text] = fmt.Sprintf("%s_%d_%d", hiddenValue, submission, x.at)
 		}
-		if len(x.Text) >= leastHidden {
-			everywhere = append(everywhere, x.Text)
-		}
 	}
+	replaceSecrets(&h, secrets, first)
+	return &h
+}
+
+// replaceSecrets replaces the secrets of a spec by their placeholders, and the long keys of
+// placeholders wherever they occur. It returns the replacer of the latter.
+func replaceSecrets(s *fsm.Spec, secrets []Secret, placeholders map[string]string) *strings.Replacer {
+	everywhere := slices.DeleteFunc(slices.Sorted(maps.Keys(placeholders)), func(text string) bool { return len(text) < leastHidden })
 	// One may be a substring of another.
 	slices.SortFunc(everywhere, func(a, b string) int { return cmp.Or(len(b)-len(a), strings.Compare(a, b)) })
 	var pairs []string
 	for _, text := range everywhere {
-		pairs = append(pairs, text, first[text])
+		pairs = append(pairs, text, placeholders[text])
 	}
 	others := strings.NewReplacer(pairs...)
 	base := 0
-	for _, text := range written(&h) {
+	for _, text := range written(s) {
 		var b strings.Builder
 		done := 0
 		whole := *text
 		for _, x := range secrets {
 			if from := x.at - base; from >= done && from+len(x.Text) <= len(whole) && whole[from:from+len(x.Text)] == x.Text {
-				b.WriteString(others.Replace(whole[done:from]) + first[x.Text])
+				b.WriteString(others.Replace(whole[done:from]) + placeholders[x.Text])
 				done = from + len(x.Text)
 			}
 		}
@@ -185,7 +189,7 @@ func Hidden(s *fsm.Spec, submission uint64) *fsm.Spec {
 		*text = b.String()
 		base += len(whole)
 	}
-	return &h
+	return others
 }
 
 // HiddenAxes returns the swept values with secrets hidden.

@@ -59,7 +59,9 @@ func TestPrometheus(t *testing.T) {
 
 // A backup is what a new state can be made from, and only an administrator gets it.
 func TestBackup(t *testing.T) {
-	l := story(t)
+	l := newLab(t)
+	l.finish(l.start(l.submit("ana", fsm.Spec{Shell: "train", Env: map[string]string{"BATCH": "256"}})), fsm.ClassCompleted, 0)
+	l.submit("bob", fsm.Spec{Config: "lr: 0.1"})
 	if w := l.ask("GET", "/api/cluster/backup", tokenAna, ""); w.Code != 403 {
 		t.Errorf("as a member: status %d, want 403", w.Code)
 	}

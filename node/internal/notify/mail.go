@@ -15,6 +15,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/channel"
+	"github.com/deveronica/cvlab/fsm/credential"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
@@ -48,6 +49,9 @@ func (c *deliverer) dialMail(ctx context.Context, own, from string, v fsm.View) 
 	u, err := url.Parse(server)
 	if err != nil {
 		return nil, message.Err("notify.mail_server_invalid")
+	}
+	if password, _ := u.User.Password(); password == credential.Removed { // failed logins may lock the account
+		return nil, message.Err("notify.password_removed")
 	}
 	// Never for a user-specified server.
 	if sealed := v.Secret(fsm.MailPassword()); sealed != nil && own == "" {

@@ -18,6 +18,7 @@ import (
 	"github.com/deveronica/cvlab/cluster"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 	"github.com/deveronica/cvlab/ui/server/internal/live"
@@ -39,14 +40,14 @@ type Handlers struct {
 	Release func(*http.Request, *fsm.Node, api.Departure) (api.MessageAnswer, error)
 }
 
-// Backup serves the complete current state as JSON lines, followed by a checksum.
+// Backup serves the current state without credentials as JSON lines, followed by a checksum.
 func (s *Handlers) Backup(w http.ResponseWriter, r *http.Request) error {
 	if err := s.Cluster.Barrier(r.Context()); err != nil {
 		return err
 	}
 	w.Header().Set("Content-Type", "application/x-ndjson")
 	out := &handler.DeadlineWriter{ResponseWriter: w, Control: http.NewResponseController(w)}
-	if err := s.Cluster.State().View().Write(out); err != nil {
+	if err := s.Cluster.State().View().WriteBackup(out, spec.ForBackup); err != nil {
 		// The client detects the missing checksum.
 		s.Log.DebugContext(r.Context(), "backup interrupted", "error", err)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/sched"
+	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
@@ -28,6 +29,14 @@ const surveyTime = 2 * time.Second
 func machinesAllow(v fsm.View, r *http.Request, s *fsm.Spec) error {
 	if closed := sched.Closed(v, handler.CallerOf(r).User, s); !closed.IsZero() {
 		return api.NewError(http.StatusForbidden, closed, message.New("cluster.accounts_closed_hint"))
+	}
+	return nil
+}
+
+// suppliesRemoved rejects a copy of a restored submission that still lacks its credentials.
+func suppliesRemoved(s *fsm.Spec) error {
+	if names := spec.Removed(s); len(names) > 0 {
+		return api.NewError(http.StatusUnprocessableEntity, message.New("api.removed_from_backup", "keys", names), message.New("api.removed_from_backup_hint"))
 	}
 	return nil
 }

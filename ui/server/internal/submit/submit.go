@@ -87,7 +87,7 @@ func addedOf(made *spec.Result, scan *api.Scan, more []api.Problem) api.Added {
 // form.
 func (s *Handlers) submit(w http.ResponseWriter, r *http.Request, key string, c *fsm.Submit, out api.Added, hasLists bool) error {
 	view := s.View(r)
-	if err := cmp.Or(machinesAllow(view, r, &c.Spec), datasetsInRun(&c.Spec)); err != nil {
+	if err := cmp.Or(machinesAllow(view, r, &c.Spec), suppliesRemoved(&c.Spec), datasetsInRun(&c.Spec)); err != nil {
 		return err
 	}
 	waitForArrays(view, &c.Spec)

@@ -25,8 +25,8 @@ func BackupCommand(env *cli.Env) *cobra.Command {
 		Short: "Back up the cluster's state to a file",
 		Long: `Write the replicated state to FILE, or to standard output if FILE is "-": runs with their
 configs and results, projects, users, tokens and machines. The files of runs are not included;
-they stay on the machines. Protect the backup like a password, because configs may contain
-secrets.`,
+they stay on the machines. Mail passwords and the credentials that cvlab recognizes in runs are left
+out. Protect the backup all the same, because it has private projects and webhook addresses.`,
 		Args: cli.ExactArgs(1, "file name, or - for standard output"),
 		RunE: env.Connected(func(ctx context.Context, c *client.Client, args []string) error {
 			if args[0] == "-" {
