@@ -48,8 +48,10 @@ func TestWhoMayUseANodesAccount(t *testing.T) {
 	}
 	l.ok(&fsm.Update{Node: fsm.Node{ID: "a", Name: "a", Account: "adm"}})
 	l.ok(&fsm.Admit{Node: fsm.Node{ID: "b", Name: "b", Account: "ops", NoExec: true}, Access: "j"})
+	l.ok(&fsm.SignIn{Name: "lee", Subject: "1"}) // a name from the identity provider proves nothing
+	l.ok(&fsm.Admit{Node: fsm.Node{ID: "c", Name: "c", Account: "lee"}, Access: "j"})
 	l.ok(&fsm.SetPerson{Name: "kim", Account: new("adm")})
-	for user, open := range map[string]bool{"adm": true, "ops": true, "kim": true, "ana": false, "root": false} {
+	for user, open := range map[string]bool{"adm": true, "ops": true, "kim": true, "ana": false, "lee": false, "root": false} {
 		if got := len(l.state.View().ClosedTo(user)) == 0; got != open {
 			t.Errorf("open to %s is %v", user, got)
 		}

@@ -92,10 +92,11 @@ func fourPeopleShare(t *testing.T, daemon string) {
 		}
 		banner, err := os.ReadFile(s.Dir + ".log")
 		l.must(err)
-		for command, said := range map[string]string{"up": string(banner), "cluster": tim.must("cluster")} {
-			if !strings.Contains(said, "the account lab") || !strings.Contains(said, "administrator token") {
-				t.Errorf("cvlab %s does not say what one account for all means:\n%s", command, said)
-			}
+		if !strings.Contains(string(banner), "the account lab, so other users cannot run here") {
+			t.Errorf("cvlab up does not say whom the machine takes:\n%s", banner)
+		}
+		if said := tim.must("cluster"); !strings.Contains(said, "the account lab") || !strings.Contains(said, "administrator token") {
+			t.Errorf("cvlab cluster does not say what one account for all means:\n%s", said)
 		}
 	}
 	if d := l.get(s.machine, 5); d.Status != fsm.Pending {
