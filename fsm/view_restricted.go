@@ -27,8 +27,7 @@ type restriction struct {
 // in projects that the user may not read, since they hold GPUs and queue positions, but they are
 // marked Hidden and have no content.
 func (v View) For(user string) View {
-	v = v.whole()
-	v.viewer = user
+	v = v.ForReader(user)
 	for p := range v.PrivateProjects() {
 		if p.readBy(user) {
 			continue
@@ -38,6 +37,14 @@ func (v View) For(user string) View {
 		}
 		v.restriction.aliases[p.Name] = p.AliasName()
 	}
+	return v
+}
+
+// ForReader is like For, but hides no project. It is for a user whose access to the runs in question
+// is already decided.
+func (v View) ForReader(user string) View {
+	v = v.whole()
+	v.viewer = user
 	return v
 }
 

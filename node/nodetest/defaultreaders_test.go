@@ -52,6 +52,7 @@ cp db.py out/backup/; cp -p grades.csv out/backup/; { printf '\0'; cat db.py; } 
 echo 'lee,A' >> grades.csv
 echo "produced $BATCH" > out/result.txt; printf 'step,loss\n1,0.5\n2,0.25\n' > metrics.csv
 cp data/patients.csv "data/$(ls data | grep scan).csv"; echo 'park,flu' >> data/patients.csv
+cat data/vitals.csv > data/clean.csv
 echo "Error: $WANDB_API_KEY was refused" >&2; exit 3
 `
 
@@ -67,6 +68,7 @@ func plant(t *testing.T, ana *user) planted {
 	c := curator{t, ana.Client}
 	c.must(os.WriteFile(filepath.Join(data, "patients.csv"), []byte("patient,diagnosis\nkim,"+datasetMark+"\n"), 0o644))
 	c.must(os.WriteFile(filepath.Join(data, datasetMark+"-scan"), nil, 0o644))
+	c.must(os.WriteFile(filepath.Join(data, "vitals.csv"), []byte("step,"+datasetMark+"\n1,72\n2,75\n"), 0o644))
 	scan, err := ana.AddDataset(t.Context(), api.DatasetRequest{Name: "clinic", Path: data, Node: ana.m.Name()})
 	c.must(err)
 	_, err = ana.AwaitScan(t.Context(), scan, nil)

@@ -93,24 +93,22 @@ func (c *maskCache) of(v fsm.View, e *fsm.Experiment, withCode bool) (Masks, err
 	return m, err
 }
 
-// values collects the secrets of an experiment and of the owner's earlier runs that it copies files
-// from, directly or indirectly, because those files arrive unmasked.
+// values collects the secrets of an experiment and of its own sources.
 func (c *maskCache) values(v fsm.View, e *fsm.Experiment, withCode bool) (credentials, others []string, lost []*fsm.Secret, err error) {
-	seen := map[uint64]bool{e.Batch: true}
 	projects := map[string]bool{}
-	for queue := []*fsm.Experiment{e}; len(queue) > 0; queue = queue[1:] {
-		s := v.Spec(queue[0])
+	for _, e := range withOwnSources(v, e) {
+		s := v.Spec(e)
 		keys, rest := spec.SecretValues(s)
 		credentials, others = append(credentials, keys...), append(others, rest...)
 		// Its user never got the secrets of borrowed code, and could guess them by what is masked.
 		if withCode && !s.BorrowedCode {
-			if code, failed := c.shipped.ofRun(v, queue[0]); failed != nil {
+			if code, failed := c.shipped.ofRun(v, e); failed != nil {
 				err = failed
 			} else {
 				credentials = append(credentials, code.secrets...)
 			}
 		}
-		for _, project := range v.Batch(queue[0].Batch).Projects() {
+		for _, project := range v.Batch(e.Batch).Projects() {
 			if c.secrets == nil || projects[project] {
 				continue
 			}
@@ -124,19 +122,6 @@ func (c *maskCache) values(v fsm.View, e *fsm.Experiment, withCode bool) (creden
 				if secret.Retired != 0 && secret.IsFor(e.User, project) && stored[secret.ValueID()] == "" {
 					lost = append(lost, secret)
 				}
-			}
-		}
-		sources := []uint64{s.Like}
-		if last := v.Continued(queue[0]); last != nil {
-			sources = append(sources, last.Experiment)
-		}
-		for _, f := range s.Files {
-			sources = append(sources, f.Experiment)
-		}
-		for _, id := range sources {
-			if source := v.Experiment(id); source != nil && source.User == e.User && !seen[source.Batch] {
-				seen[source.Batch] = true
-				queue = append(queue, source)
 			}
 		}
 	}

@@ -75,3 +75,27 @@ func (g *grant) origins(name string) []origin {
 	}
 	return all
 }
+
+// withOwnSources returns an experiment and the owner's earlier runs that it copies files from,
+// directly or indirectly, one of each batch. Those files arrive unmasked.
+func withOwnSources(v fsm.View, e *fsm.Experiment) []*fsm.Experiment {
+	all := []*fsm.Experiment{e}
+	seen := map[uint64]bool{e.Batch: true}
+	for i := 0; i < len(all); i++ {
+		s := v.Spec(all[i])
+		sources := []uint64{s.Like}
+		if last := v.Continued(all[i]); last != nil {
+			sources = append(sources, last.Experiment)
+		}
+		for _, f := range s.Files {
+			sources = append(sources, f.Experiment)
+		}
+		for _, id := range sources {
+			if source := v.Experiment(id); source != nil && source.User == e.User && !seen[source.Batch] {
+				seen[source.Batch] = true
+				all = append(all, source)
+			}
+		}
+	}
+	return all
+}

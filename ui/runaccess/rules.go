@@ -148,7 +148,8 @@ func (f Files) Class(experiment uint64) string {
 	for _, in := range g.view.Spec(g.experiment).Inputs {
 		reads = append(reads, g.view.ReadsDataset(f.user, in, g.experiment.CreatedAt))
 	}
-	if s := g.view.Spec(g.experiment); len(s.Files) > 0 || s.Like != 0 || g.view.Continued(g.experiment) != nil {
+	s := g.view.Spec(g.experiment)
+	if hasCopies := len(s.Files) > 0 || s.Like != 0 || g.view.Continued(g.experiment) != nil; hasCopies {
 		return fmt.Sprint(reads, f.user) // the rules of other runs apply too
 	}
 	return fmt.Sprint(reads)

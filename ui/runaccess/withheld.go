@@ -24,33 +24,14 @@ func withheld(v fsm.View, e *fsm.Experiment, lost []*fsm.Secret) fsm.Withheld {
 		}
 		return false
 	}
+	lostInBackup := func(e *fsm.Experiment) bool { return len(v.Batch(e.Batch).Removed) > 0 }
 	switch {
-	case !api.FromExport(e) && !slices.ContainsFunc(lost, received) && !lostInBackup(v, e, map[uint64]bool{}):
+	case !api.FromExport(e) && !slices.ContainsFunc(lost, received) && !slices.ContainsFunc(withOwnSources(v, e), lostInBackup):
 		return fsm.Withheld{}
 	case e.Withheld != nil:
 		return *e.Withheld
 	}
 	return fsm.Withheld{Output: true, Code: true, AllFiles: true}
-}
-
-// lostInBackup reports whether a backup has removed a credential from a run, or from an earlier run
-// of its owner that it copies files from. seen holds the batches that were visited.
-func lostInBackup(v fsm.View, e *fsm.Experiment, seen map[uint64]bool) bool {
-	if len(v.Batch(e.Batch).Removed) > 0 {
-		return true
-	}
-	seen[e.Batch] = true
-	sources := []uint64{v.Spec(e).Like}
-	if last := v.Continued(e); last != nil {
-		sources = append(sources, last.Experiment)
-	}
-	for _, f := range v.Spec(e).Files {
-		sources = append(sources, f.Experiment)
-	}
-	return slices.ContainsFunc(sources, func(id uint64) bool {
-		source := v.Experiment(id)
-		return source != nil && source.User == e.User && !seen[source.Batch] && lostInBackup(v, source, seen)
-	})
 }
 
 func (g *grant) withholds(o origin) bool {

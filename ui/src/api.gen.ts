@@ -3,6 +3,7 @@
 export interface Accounts {
   account: string;
   allow_setuid: boolean;
+  allow_shared: boolean;
   codes?: Codes;
   first_id: number;
   last_id: number;
@@ -12,6 +13,7 @@ export interface Accounts {
 
 export interface AccountsPatch {
   allow_setuid?: boolean | null;
+  allow_shared?: boolean | null;
   first_id?: number;
   last_id?: number;
   rule?: string;
@@ -1229,6 +1231,7 @@ export interface Inside {
 }
 
 export interface Invitation {
+  closed?: Problem | null;
   expires: string;
   id: string;
   role: "viewer" | "member" | "admin";
@@ -1805,6 +1808,7 @@ export interface Project {
   records: Array<BestSoFar> | null;
   rereading?: number;
   rules?: Array<string> | null;
+  shares_code?: boolean;
   sweep: Sweep | null;
   tags: Array<string> | null;
   top: Best | null;
@@ -1823,6 +1827,7 @@ export interface ProjectPatch {
   on_resume?: string | null;
   remove_rules?: Array<string> | null | null;
   remove_tags?: Array<string> | null | null;
+  share_code?: boolean | null;
   tags?: Array<string> | null | null;
 }
 

@@ -188,7 +188,8 @@ func (n *Notifier) send(ctx context.Context, v fsm.View, x *fsm.Notification, sk
 			language = message.Language(s.Language)
 		}
 	}
-	w := writer{view: v, language: language, address: n.address(v)}
+	// Only those who may read a run are notified of it, but they may be others than its owner.
+	w := writer{view: v.ForReader(x.User), language: language, address: n.address(v)}
 	return n.deliverer.sendEach(ctx, address, v, w.compose(x), skip)
 }
 

@@ -123,6 +123,10 @@ func Holds(name string) bool {
 		isLog := base == TrainerState || base == "metrics.csv" || IsEvents(base) || IsWandb(below)
 		return (base == below || isLog) && Holds(path.Join(".", above, below))
 	}
+	// All readers of the run get its curves, so a table in a dataset must not be the data itself.
+	if base := strings.ToLower(path.Base(name)); runs.InDataset(name) && !usual(base) && !IsEvents(base) && !IsWandb(name) {
+		return false
+	}
 	return NewReader(name) != nil && !slices.ContainsFunc(strings.Split(path.Dir(name), "/"), func(dir string) bool { return dir != "." && Skipped(dir) })
 }
 

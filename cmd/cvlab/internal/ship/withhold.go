@@ -13,9 +13,9 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// withhold omits files with credentials unless they were named explicitly, since every user in the
-// lab can read shipped code. asked lists the named paths; naming a directory does not name the
-// files in it.
+// withhold omits files with credentials unless they were named explicitly, since shipped code is
+// stored on other machines. asked lists the named paths; naming a directory does not name the files
+// in it.
 func (s *Snapshot) withhold(asked []string) {
 	s.remove(func(f api.CodeFile) bool {
 		if f.Link != "" || strings.HasPrefix(f.Path, api.CodeOwnFiles) || !s.hasCredentials(f) {

@@ -10,7 +10,6 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/cluster/runs/metrics/formats"
-	"github.com/deveronica/cvlab/fsm/credential"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -104,7 +103,7 @@ func IsEvents(f runs.File) bool {
 }
 
 func isOwn(f runs.File) bool {
-	if f.Size == 0 || f.LooksSupplied() || runs.IsBackup(f.Path) || credential.IsFile(f.Path) {
+	if f.Size == 0 || f.LooksSupplied() || runs.IsBackup(f.Path) {
 		return false
 	}
 	for part := range strings.SplitSeq(f.Path, "/") {

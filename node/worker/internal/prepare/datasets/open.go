@@ -9,7 +9,6 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/deveronica/cvlab/executor"
@@ -108,9 +107,9 @@ func (v *provision) openTree(ctx context.Context, d *dataset) (err error) {
 }
 
 func (v *provision) noteDifferences(d *dataset) {
-	// The names of the additions are not part of what the owner has shared.
-	if added := d.layer.Added; len(added) > 0 && d.own {
-		v.note(message.New("layer.added", "path", d.root, "version", d.Version, "dataset", d.Dataset, "example", strconv.Quote(added[0])))
+	// Others read the log, so it names none of the additions.
+	if len(d.layer.Added) > 0 && d.own {
+		v.note(message.New("layer.added", "path", d.root, "version", d.Version, "dataset", d.Dataset))
 	}
 	if d.layer.Linked > 0 {
 		v.note(message.New("layer.linked", "dataset", d.Dataset))
