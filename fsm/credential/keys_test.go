@@ -51,7 +51,7 @@ var ordinaryOutput = []string{
 	"commit: " + hex40, "cache_key: " + hex40, "run_key=" + hex32, `{"sample_token": "` + hex32 + `", "token": "` + hex32 + `"}`,
 	"s3_key: data/" + mixed + "/a.tar", "model_key: EfficientNetV2B0Large", "sk-resnext50-32x4d-imagenet-seed1", "token " + hex32,
 	"api_key: /run/secrets/key1", "api_key: ${oc.env:API_KEY}", "api_key: null", "api_key:\nmodel: resnet50", "hf_token=None", "use_auth_token: false",
-	"client = OpenAI(api_key=args.api_key)", "connect(password=db_password)", `api_key=os.environ["KEY1"]`, "api_key: Optional[str] = None", `getpass("Password: ")`,
+	"client = OpenAI(api_key=args.api_key)", "connect(password=db_password)", "public_key = ed25519.Ed25519PublicKey.from_bytes(data)", `api_key=os.environ["KEY1"]`, "api_key: Optional[str] = None", `getpass("Password: ")`,
 	`{"password": 100234, "Ġsecret": 3200}`, "loss_secret: 1.2e-04 psnr_secret: 35.1dB", "Missing key(s) in state_dict: layer1.0.conv1.weight",
 	"http://localhost:8000/a@b", "tcp://10.0.0.1:29500", "docker://ubuntu:22.04@sha256:" + hex40, "postgresql://ana:${PASSWORD}@db/x",
 	"https://wandb.ai/lab/vision/runs/3k2j1h4g", "hf_hub_download", "--api-key --epochs 3", "--hf_token HF_TOKEN   the token",
@@ -184,6 +184,15 @@ func FuzzPartsAreMaskedLikeTheWhole(f *testing.F) {
 		}
 		checkPieces(t, rand.New(rand.NewPCG(seed, 0)), []byte(padding+text+padding))
 	})
+}
+
+// BenchmarkKeys scans output that has many marks, and no key.
+func BenchmarkKeys(b *testing.B) {
+	text := []byte(strings.Repeat("step 512 | loss 0.1234 | lr 1.0e-04 | tokens: 2097152 | 41235.7 tokens/s\n", 1<<13))
+	b.SetBytes(int64(len(text)))
+	for b.Loop() {
+		Mask{}.WithKeys().InPlace(text)
+	}
 }
 
 func TestEveryMarkIsFoundAtEveryOffset(t *testing.T) {

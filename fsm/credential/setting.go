@@ -25,6 +25,7 @@ func (s setting) value() []byte { return s.text[s.from:s.to] }
 const maxValue = 2 << 10
 
 var (
+	afterName  = setOf(" \t\r\n\x1b=:,\\\"'")
 	valueBytes = allBut(spaceChars + `,;&|"'(){}[]<>`)
 	ruleBytes  = setOf(" \t.|│┃")
 	listBytes  = setOf(" \t\r\n,")
@@ -36,7 +37,7 @@ func settingAt(at site) (s setting, ok bool) {
 	if end < len(text) && text[end]|0x20 == 's' {
 		end++
 	}
-	if end == len(text) || base64URL[text[end]] {
+	if end == len(text) || !afterName[text[end]] {
 		return s, false
 	}
 	s = setting{site: at, nameAt: nameBytes.start(text, at.at)}
@@ -151,11 +152,13 @@ var (
 func (s setting) isLeaked() bool {
 	value := s.value()
 	cut := s.isCutValue(s.from, s.to)
+	isPlural := len(s.name) > s.end-s.nameAt
 	whole := digits.end(value, 0)
 	isDecimal := whole > 0 && whole+1 < len(value) && value[whole] == '.' && digits[value[whole+1]]
 	isCount := numberBytes.all(value) && len(value) < LeastMasked && !s.quoted // such as an ID in a vocabulary
 	isShort := len(value) < 6 || (s.loose && len(value) < 16)
-	if isDecimal || bytes.HasPrefix(value, []byte("--")) || (!cut && (isShort || isCount)) {
+	isCall := !s.quoted && s.to < len(s.text) && (s.text[s.to] == '(' || s.text[s.to] == '[') && nameBytes.all(value)
+	if isPlural || isDecimal || isCall || bytes.HasPrefix(value, []byte("--")) || (!cut && (isShort || isCount)) {
 		return false
 	}
 	name := s.bareName()
@@ -163,12 +166,11 @@ func (s setting) isLeaked() bool {
 	sure, maybe := classifyName(name)
 	isBare := len(parts) == 1
 	isKey := strings.EqualFold(parts[len(parts)-1], "key")
-	isPlural := len(s.name) > s.end-s.nameAt
-	if (maybe || isKey) && !isPlural && len(parts) > 1 && slices.Contains(services, parts[len(parts)-2]) {
+	if (maybe || isKey) && len(parts) > 1 && slices.Contains(services, parts[len(parts)-2]) {
 		sure = true
 	}
 	switch {
-	case isPlural && !sure, !sure && !maybe && !isKey:
+	case !sure && !maybe && !isKey:
 		return false
 	case sure && cut && !s.loose && base64Std.all(value) && upper.any(value): // even if it starts like a path
 		return true
@@ -176,7 +178,7 @@ func (s setting) isLeaked() bool {
 		return (cut || s.isPassword(name, isBare)) && !isOrdinary(value)
 	case cut && (sure || !s.loose) && alnum.all(value):
 		return len(value) >= 12 || (digits.any(value) && !digits.all(value))
-	case s.loose && !sure, !bearerBytes.all(value), !isGenerated(value), isOrdinary(value):
+	case s.loose && !sure, !bearerBytes.all(value), !digits.any(value), !isGenerated(value), isOrdinary(value):
 		return false
 	}
 	// A key or token without a capital is usually a hash or an ID, as in nuScenes. Those of W&B and
@@ -192,10 +194,9 @@ func (s setting) isLeaked() bool {
 func (s setting) isPassword(name string, isBare bool) bool {
 	value := s.value()
 	rest := s.text[s.to:]
-	isCode := bytes.IndexAny(rest[:min(1, len(rest))], "([") == 0 ||
-		(codeBytes.all(value) && (bytes.Contains(value, []byte(".")) || IsName(string(value))))
+	isVariable := codeBytes.all(value) && (bytes.Contains(value, []byte(".")) || IsName(string(value)))
 	switch {
-	case isCode && !s.quoted:
+	case isVariable && !s.quoted:
 		return false
 	case number().Match(value) && len(value) < 16:
 		return isPassword(name)
