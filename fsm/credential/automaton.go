@@ -16,6 +16,9 @@ type automaton struct {
 	// dense holds all transitions of the root and its children, where a scan spends most of its
 	// time.
 	dense [][256]state
+	// opens[a][b] is false if no pattern can start at an a that is followed by b, however the text
+	// is decoded.
+	opens [256]*charset
 }
 
 // newAutomaton builds an automaton from sorted, distinct patterns of 1 to 255 bytes.
@@ -48,7 +51,40 @@ func newAutomaton(patterns []string) *automaton {
 	for n := range state(len(a.label)) {
 		a.link(n)
 	}
+	for b := range a.opens {
+		a.opens[b] = a.followers(byte(b))
+	}
 	return a
+}
+
+var noBytes, allBytes = setOf(""), allBut("")
+
+// followers returns opens[first].
+func (a *automaton) followers(first byte) *charset {
+	s := a.dense[0][first]
+	switch {
+	case affectsNext[first], !isPlain(first) && (s != 0 || a.dense[0][foldHigh(first)] != 0):
+		return allBytes
+	case s == 0:
+		return noBytes
+	}
+	set := new(charset)
+	for b := range set {
+		set[b] = !isPlain(byte(b)) || a.depth[a.dense[s][b]] == 2
+	}
+	return set
+}
+
+// skip returns the first offset, from at on, where a pattern may start, or that of the last byte.
+func (a *automaton) skip(text []byte, at int) int {
+	opens := a.opens[text[at]]
+	for i, b := range text[at+1:] {
+		if opens[b] {
+			return at + i
+		}
+		opens = a.opens[b]
+	}
+	return len(text) - 1
 }
 
 // link completes node n and sets the failure links of its children. Earlier nodes must be linked.
@@ -79,4 +115,4 @@ func (a *automaton) next(s state, b byte) state {
 	return a.dense[s][b]
 }
 
-func (a *automaton) size() int { return 11*len(a.label) + 4*256*len(a.dense) }
+func (a *automaton) size() int { return 11*len(a.label) + 5*256*len(a.dense) + 8*len(a.opens) }

@@ -37,6 +37,18 @@ func isPlain(b byte) bool {
 	return (b > '\'' && b < utf8.RuneSelf && b != '\\') || b == ' '
 }
 
+// affectsNext has the bytes that change how the following ones are decoded.
+var affectsNext = setOf("\\%\x1b\r\n")
+
+// foldHigh clears bit 6 of a high byte. \xe9 is a byte in some languages and U+00E9 in others; the
+// two become equal when UTF-8's prefixes for Latin-1, then 0x82 and 0x83, are dropped too.
+func foldHigh(b byte) byte {
+	if b >= 0xc0 {
+		return b &^ 0x40
+	}
+	return b
+}
+
 // next decodes the byte or escape at an offset. The result is valid until the next call.
 func (d *decoder) next(at int) (out []byte, end int) {
 	if end := d.colour(at); end > at {
@@ -49,12 +61,7 @@ func (d *decoder) next(at int) (out []byte, end int) {
 	}
 	out = d.buf[:0]
 	for _, b := range raw {
-		// \xe9 is a byte in some languages and U+00E9 in others. The two become equal when bit 6 of
-		// high bytes is cleared and UTF-8's prefixes for Latin-1, then 0x82 and 0x83, are dropped.
-		if b >= 0xc0 {
-			b &^= 0x40
-		}
-		switch {
+		switch b = foldHigh(b); {
 		case b == '\n' || b == '\r':
 			d.indent = true
 		case b == '\\' || b == '"' || b == '\'' || b == '$' || b == 0x82 || b == 0x83:

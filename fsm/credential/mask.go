@@ -222,6 +222,9 @@ func (m Mask) findPatterns(text []byte, growing bool) spans {
 	s := scan{automaton: m.patterns}
 	d := decoder{text: text}
 	for at := 0; at < len(text); {
+		if s.literal == 0 && s.decoded == 0 && !d.indent {
+			at = s.skip(text, at)
+		}
 		if b := text[at]; s.literal == s.decoded && !d.indent && isPlain(b) {
 			s.decoded = s.next(s.decoded, b) // the usual case: one step serves both states
 			s.literal = s.decoded

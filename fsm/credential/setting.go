@@ -19,10 +19,8 @@ type setting struct {
 	loose bool
 }
 
-func (s setting) value() []byte { return s.text[s.from:s.to] }
-
-// maxValue is the length at which the value of a setting is cut off.
-const maxValue = 2 << 10
+// value returns as much of the value as is needed to classify it.
+func (s setting) value() []byte { return s.text[s.from:min(s.to, s.from+maxBefore)] }
 
 var (
 	afterName  = setOf(" \t\r\n\x1b=:,\\\"'")
@@ -106,7 +104,7 @@ func skipWrapper(text []byte, at int) int {
 
 // readValue reads a word, or a string whose quotes may be escaped.
 func (s *setting) readValue(at int) {
-	text := s.text[:min(len(s.text), at+maxValue)]
+	text := s.text
 	open := at
 	for open < len(text) && text[open] == '\\' {
 		open++
