@@ -29,6 +29,9 @@ func TestWhoMaySetSecrets(t *testing.T) {
 		{tokenViewer, `{"name": "A_KEY", "value": "canary"}`, 403},
 		{tokenAna, `{"name": "CVLAB_X", "value": "canary"}`, 422},
 		{tokenAna, `{"name": "EMPTY_KEY", "value": ""}`, 422},
+		// These could not be masked.
+		{tokenAna, `{"name": "SHORT_KEY", "value": "x9!"}`, 422},
+		{tokenAna, `{"name": "PIN_KEY", "value": "4821"}`, 422},
 	} {
 		if w := l.ask("POST", "/api/secrets", c.token, c.body); w.Code != c.code || strings.Contains(w.Body.String(), "canary") {
 			t.Errorf("%s: %d, want %d: %s", c.body, w.Code, c.code, w.Body)

@@ -108,6 +108,10 @@ func (s *Handlers) Set(w http.ResponseWriter, r *http.Request, q api.SecretReque
 	if q.Value == "" || len(q.Value) > fsm.MaxSecret {
 		return api.NewError(http.StatusUnprocessableEntity, message.New("api.secret_size", "secret", q.Name, "limit", fsm.MaxSecret))
 	}
+	if !credential.CanMask(q.Value) {
+		why := message.New("api.secret_unmaskable", "secret", q.Name, "least", credential.LeastWord)
+		return api.NewError(http.StatusUnprocessableEntity, why, message.New("api.secret_unmaskable_hint", "length", credential.LeastMasked))
+	}
 	if q.Project == new(fsm.Spec).ProjectName() && !handler.CallerOf(r).Role.Allows(fsm.Admin) {
 		return api.NewError(http.StatusForbidden, message.New("api.default_secret_admin", "project", q.Project), message.New("api.default_secret_hint"))
 	}
@@ -130,11 +134,7 @@ func (s *Handlers) Set(w http.ResponseWriter, r *http.Request, q api.SecretReque
 	if _, err := s.Propose(w, r, fsm.Entry{By: handler.CallerOf(r).User, At: time.Now(), Command: &fsm.SetSecret{Secret: name, Copies: copies}}); err != nil {
 		return err
 	}
-	done := message.New("api.secret_set", "secret", q.Name)
-	if len(q.Value) < credential.LeastMasked {
-		done = message.New("api.secret_set_short", "secret", q.Name, "least", credential.LeastMasked)
-	}
-	return handler.Done(w, done)
+	return handler.Done(w, message.New("api.secret_set", "secret", q.Name))
 }
 
 func (s *Handlers) Remove(w http.ResponseWriter, r *http.Request) error {
