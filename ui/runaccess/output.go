@@ -6,39 +6,41 @@ import (
 	"slices"
 
 	"github.com/deveronica/cvlab/cluster/runs"
-	"github.com/deveronica/cvlab/executor/lib/outlog"
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// Output returns a part of what a run has printed.
+// Output returns a part of what a run has printed. It may be shorter than was asked for.
 func (f Files) Output(ctx context.Context, run runs.Ref, part runs.Part) (runs.Chunk, error) {
-	if err := f.Check(run.Experiment, runs.Output); err != nil {
-		return runs.Chunk{}, err
+	if part.Wait {
+		if err := f.Check(run.Experiment, runs.Output); err != nil {
+			return runs.Chunk{}, err
+		}
+		c, err := f.gate.store.Follow(ctx, run, runs.Output, runs.Part{From: part.From, Most: 1, Wait: true})
+		if err != nil || len(c.Data) == 0 {
+			return c, err
+		}
 	}
-	c, err := f.gate.store.Follow(ctx, run, runs.Output, part)
+	mask, err := f.OutputMask(run.Experiment) // rights and secrets may have changed while waiting
 	if err != nil {
 		return runs.Chunk{}, err
 	}
-	g, err := f.grant(run.Experiment) // rights and secrets may have changed while waiting
+	// A secret may start before the part or end after it, so one read takes the context too.
+	reach := mask.Reach()
+	before := int(min(part.From, int64(reach)))
+	c, err := f.gate.store.Follow(ctx, run, runs.Output, runs.Part{From: part.From - int64(before), Most: before + part.Most + reach})
 	if err != nil {
 		return runs.Chunk{}, err
 	}
-	reach := int64(g.output.Reach())
-	if len(c.Data) == 0 || reach == 0 {
-		return c, nil
+	end := len(c.Data)
+	if c.Next < c.Size {
+		end -= reach
+		if end <= before {
+			return runs.Chunk{}, runs.ErrChanged
+		}
 	}
-	// A secret may start before this part or end after it.
-	before, err := f.outputRange(ctx, run, c.Gap, max(0, c.From-reach), c.From)
-	if err != nil {
-		return runs.Chunk{}, err
-	}
-	after, err := f.outputRange(ctx, run, c.Gap, c.Next, min(c.Size, c.Next+reach))
-	if err != nil {
-		return runs.Chunk{}, err
-	}
-	text := slices.Concat(before, c.Data, after)
-	g.output.InPlace(text)
-	c.Data = text[len(before) : len(before)+len(c.Data)]
+	mask.InPlace(c.Data)
+	c.Data = c.Data[min(before, end):min(before+part.Most, end)]
+	c.From, c.Next = part.From, part.From+int64(len(c.Data))
 	return c, nil
 }
 
@@ -56,20 +58,4 @@ func (f Files) Log(ctx context.Context, a *fsm.Attempt, name string, part runs.P
 	n := min(int64(part.Most), max(0, file.Size-part.From))
 	c := runs.Chunk{Data: make([]byte, n), From: part.From, Next: part.From + n, Size: file.Size, Ended: !a.Open()}
 	return c, readAt(file, c.Data, c.From)
-}
-
-// outputRange returns the unmasked output between two offsets, which refer to the given gap.
-func (f Files) outputRange(ctx context.Context, run runs.Ref, gap outlog.Gap, from, to int64) (data []byte, err error) {
-	for from < to {
-		c, err := f.gate.store.Follow(ctx, run, runs.Output, runs.Part{From: from, Most: int(to - from)})
-		if err != nil {
-			return nil, err
-		}
-		if len(c.Data) == 0 || c.Gap.To > gap.To {
-			return nil, runs.ErrChanged
-		}
-		data = append(data, c.Data...)
-		from += int64(len(c.Data))
-	}
-	return data, nil
 }

@@ -101,7 +101,7 @@ func TestLargeBinaryLogs(t *testing.T) {
 	if err != nil || !bytes.Equal(got, want) {
 		t.Fatalf("whole: %d of %d bytes, equal %t, %v", len(got), len(want), bytes.Equal(got, want), err)
 	}
-	if l.asked < 100 {
+	if l.asked < 80 {
 		t.Errorf("20 MiB were read in %d pieces: too large ones", l.asked)
 	}
 	l.finish(token, fsm.ClassCompleted, 0)
@@ -264,5 +264,24 @@ func TestFollowWithTailBeginsNearTheEnd(t *testing.T) {
 	}
 	if s, _ := f.so(); s != "new 1\nnew 2\n" {
 		t.Errorf("got %d bytes ending in %q", len(s), s[max(0, len(s)-20):])
+	}
+}
+
+// A short secret is masked as a word in every range of the output, and no range reveals a part of
+// a long one.
+func TestRangesOfOutputAreMaskedLikeTheWhole(t *testing.T) {
+	l := newLab(t)
+	const long = "made-up-0123456789"
+	id := l.submit("ana", fsm.Spec{Project: "cats", Env: map[string]string{"DB_PASSWORD": "hunter2", "MY_KEY": long, "DEVICE": "cuda"}})
+	padding := strings.Repeat("epoch 1\n", 4000)
+	l.write(l.start(id), padding+"hunter2 hunter22 cuda "+long+"\n"+padding)
+	want := padding + "******* hunter22 cuda " + strings.Repeat("*", len(long)) + "\n" + padding
+	for _, from := range []int{0, len(padding), len(padding) + 3, len(padding) + 30, len(want) - 1, len(want)} {
+		for _, most := range []int{1, 5, len(padding) + 25, len(want)} {
+			got := l.ask("GET", fmt.Sprintf("/api/queue/1/logs?from=%d&max=%d", from, most), tokenBob, "").Body.String()
+			if got != want[from:min(len(want), from+most)] {
+				t.Errorf("%d bytes from %d: %q", most, from, strings.ReplaceAll(got, "epoch 1\n", ""))
+			}
+		}
 	}
 }

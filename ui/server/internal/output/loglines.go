@@ -115,7 +115,7 @@ func (s *Logs) Find(w http.ResponseWriter, r *http.Request) error {
 }
 
 // lookThrough hands the output on piece by piece until its end, lookTime has passed, or more says no. The chunk it gives says
-// how far it came. It stops only between pieces, each a multiple of LogBlock.
+// how far it came. It stops only between pieces, each longer than LogBlock.
 func (s *Logs) lookThrough(ctx context.Context, a *attemptLog, from int64, more func([]byte) bool) (runs.Chunk, error) {
 	until := time.Now().Add(lookTime)
 	end := runs.Chunk{Next: from}

@@ -25,7 +25,8 @@ import (
 
 // Sizes of reading output.
 const (
-	logPiece  = 128 << 10 // bytes read at once, and in one event
+	logPiece  = 128 << 10 // bytes in one event
+	copyPiece = 256 << 10 // bytes read at once for a download; a mask reads some context with each
 	tailPiece = 64 << 10
 	tailMost  = 64 << 20 // bytes looked through backwards for the last lines
 	maxTail   = 1_000_000
@@ -151,7 +152,7 @@ func (s *Logs) plainLogs(w http.ResponseWriter, r *http.Request, a *attemptLog, 
 	_ = control.SetWriteDeadline(time.Now().Add(handler.WriteTime))
 	w.WriteHeader(http.StatusOK)
 	for gap := int64(-1); from < size; {
-		c, err := s.output(r.Context(), a, runs.Part{From: from, Most: int(min(logPiece, size-from))})
+		c, err := s.output(r.Context(), a, runs.Part{From: from, Most: int(min(copyPiece, size-from))})
 		if gap < 0 {
 			gap = c.Gap.To
 		} else if c.Gap.To > gap && from > c.Gap.At {
