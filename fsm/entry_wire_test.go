@@ -137,6 +137,8 @@ func grownCommands() map[string]fsm.Command {
 			Tree: fsm.TreeInfo{ID: "t", Kind: fsm.TreeEnvironment, Owner: "ana", Platform: fsm.Platform{CUDA: "12.8", Targets: "sm_80 compute_90"}}},
 		"accounts-shared":    &fsm.SetAccounts{Shared: new(true)},
 		"update-account":     &fsm.Update{Node: fsm.Node{ID: "NODEIDNODEIDNODEIDNODEIDNO", JoinedAt: epoch, Account: "adm"}},
+		"project-share-code": &fsm.SetProject{Name: "p", ShareCode: new(true)},
+		"submit-borrowed":    &fsm.Submit{Spec: fsm.Spec{Command: []string{"true"}, Code: "c", BorrowedCode: true}},
 		"transfer":           &fsm.Transfer{From: "ana", To: "bob"},
 		"scheduling-outside": &fsm.SetScheduling{AvoidOutside: new(true)},
 		"annotate-project":   &fsm.Annotate{Experiments: []uint64{7}, Project: "paper", Admin: true},

@@ -117,7 +117,7 @@ func (v View) redactExperiment(e *Experiment) *Experiment {
 }
 
 func (v View) redactExperiments(all iter.Seq[*Experiment]) iter.Seq[*Experiment] {
-	if v.viewer == "" {
+	if v.viewer == "" && !v.Restricted() {
 		return all
 	}
 	return func(yield func(*Experiment) bool) {

@@ -106,5 +106,7 @@ func isSecretEntry(name, text string, literal bool) bool {
 	isColumn := identifierBytes.all(value) && (bytes.ContainsAny(value, "_/.@") || (lower.all(value) && len(value) < 16)) // as in SORT_KEY=val_loss
 	isOfService := len(parts) > 1 && slices.Contains(services, parts[len(parts)-2]) && last != "login"
 	isSpecialToken := bytes.IndexAny(value, "<[") == 0
-	return (maybe || last == "key") && len(value) >= LeastMasked && !number().Match(value) && !isSpecialToken && (isOfService || !isColumn)
+	isKeyName := maybe || last == "key"
+	isKeyValue := len(value) >= LeastMasked && !number().Match(value) && !isSpecialToken
+	return isKeyName && isKeyValue && (isOfService || !isColumn)
 }

@@ -95,7 +95,8 @@ func webToken(s site) (from, to int) {
 }
 
 func telegramToken(s site) (from, to int) {
-	from, to = digits.start(s.text, s.at), base64URL.end(s.text, s.end)
+	from = digits.start(s.text, s.at)
+	to = base64URL.end(s.text, s.end)
 	if s.at-from >= 8 && (to-s.end >= 30 || s.isCut(to)) {
 		return from, to
 	}
@@ -183,7 +184,9 @@ func basicLogin(s site) (from, to int) {
 	login, _ := base64.StdEncoding.AppendDecode(nil, s.text[s.end:to]) // what precedes an error is enough
 	isText := !slices.ContainsFunc(login, func(b byte) bool { return b < ' ' || b > '~' })
 	user, _, hasColon := bytes.Cut(login, []byte(":"))
-	if (hasColon && len(user) > 0 && urlBytes.all(user) && !cut) || (cut && (isText || hasColon)) {
+	isLogin := hasColon && len(user) > 0 && urlBytes.all(user) && !cut
+	beginsLogin := cut && (isText || hasColon)
+	if isLogin || beginsLogin {
 		return s.end, to
 	}
 	return 0, 0

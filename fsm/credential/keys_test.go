@@ -199,7 +199,8 @@ func TestEveryMarkIsFoundAtEveryOffset(t *testing.T) {
 	for _, f := range forms() {
 		for _, mark := range f.marks {
 			for n := range 24 * 12 {
-				before, found := n/12, false
+				before := n / 12
+				found := false
 				marks().each([]byte(strings.Repeat("\n", before)+mark+strings.Repeat("\n", n%12)), false, func(_ *form, s site, _ int) {
 					found = found || (s.at == before && s.end == before+len(mark))
 				})

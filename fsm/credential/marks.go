@@ -76,8 +76,10 @@ func (x *markIndex) skip(text []byte, at int) int {
 	p := &x.pairs
 	for ; at+10 <= len(text); at += 8 {
 		t := text[at : at+10]
-		a, b := binary.LittleEndian.Uint16(t)&foldPair, binary.LittleEndian.Uint16(t[2:])&foldPair
-		c, d := binary.LittleEndian.Uint16(t[4:])&foldPair, binary.LittleEndian.Uint16(t[6:])&foldPair
+		a := binary.LittleEndian.Uint16(t) & foldPair
+		b := binary.LittleEndian.Uint16(t[2:]) & foldPair
+		c := binary.LittleEndian.Uint16(t[4:]) & foldPair
+		d := binary.LittleEndian.Uint16(t[6:]) & foldPair
 		e := binary.LittleEndian.Uint16(t[8:]) & foldPair
 		if p[a].first&p[b].second|p[b].first&p[c].second|p[c].first&p[d].second|p[d].first&p[e].second != 0 {
 			break
@@ -106,7 +108,8 @@ func (x *markIndex) each(text []byte, growing bool, visit func(f *form, s site, 
 			for next = max(next, pair-1); next < min(pair+2, len(text)); next++ {
 				for _, m := range x.byInitial[text[next]&foldByte] {
 					if m.isAt(text[next:]) {
-						from, to := max(0, next-maxBefore), min(len(text), next+maxAfter)
+						from := max(0, next-maxBefore)
+						to := min(len(text), next+maxAfter)
 						visit(m.form, site{text[from:to], next - from, next - from + len(m.text), growing && to < next+maxAfter}, from)
 					}
 				}

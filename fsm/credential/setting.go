@@ -31,7 +31,8 @@ var (
 
 // settingAt parses the setting whose name ends with the mark of a site.
 func settingAt(at site) (s setting, ok bool) {
-	text, end := at.text, at.end
+	text := at.text
+	end := at.end
 	if end < len(text) && text[end]|0x20 == 's' {
 		end++
 	}
@@ -110,7 +111,8 @@ func (s *setting) readValue(at int) {
 		open++
 	}
 	if open == len(text) || (text[open] != '"' && text[open] != '\'') {
-		s.from, s.to = at, valueBytes.end(text, at)
+		s.from = at
+		s.to = valueBytes.end(text, at)
 		if n := bytes.Index(text[at:s.to], []byte(`\n`)); n >= 0 {
 			s.to = at + n
 		}
@@ -118,7 +120,8 @@ func (s *setting) readValue(at int) {
 		return
 	}
 	quote := text[at : open+1]
-	s.from, s.quoted = open+1, true
+	s.from = open + 1
+	s.quoted = true
 	for s.to = s.from; s.to < len(text) && text[s.to] != '\n' && !bytes.HasPrefix(text[s.to:], quote); s.to++ {
 		if text[s.to] == '\\' && s.to+1 < len(text) && text[s.to+1] != '\n' {
 			s.to++
@@ -155,8 +158,10 @@ func (s setting) isLeaked() bool {
 	isDecimal := whole > 0 && whole+1 < len(value) && value[whole] == '.' && digits[value[whole+1]]
 	isCount := numberBytes.all(value) && len(value) < LeastMasked && !s.quoted // such as an ID in a vocabulary
 	isShort := len(value) < 6 || (s.loose && len(value) < 16)
-	isCall := !s.quoted && s.to < len(s.text) && (s.text[s.to] == '(' || s.text[s.to] == '[') && nameBytes.all(value)
-	if isPlural || isDecimal || isCall || bytes.HasPrefix(value, []byte("--")) || (!cut && (isShort || isCount)) {
+	opensBracket := s.to < len(s.text) && (s.text[s.to] == '(' || s.text[s.to] == '[')
+	isCall := !s.quoted && opensBracket && nameBytes.all(value)
+	isTooSmall := !cut && (isShort || isCount)
+	if isPlural || isDecimal || isCall || bytes.HasPrefix(value, []byte("--")) || isTooSmall {
 		return false
 	}
 	name := s.bareName()
@@ -184,7 +189,9 @@ func (s setting) isLeaked() bool {
 	isVariable := !lower.any(s.name)
 	isArgument := s.name[0] == '-' || (s.nameAt > 0 && strings.IndexByte("?&", s.text[s.nameAt-1]) >= 0)
 	isFile := bytes.ContainsAny(value, "/") && bytes.ContainsAny(value, "._")
-	return sure || (!isFile && (isVariable || upper.any(value) || (isBare && (isArgument || len(value) == 40 || len(value) == 48))))
+	isBareKey := isBare && (isArgument || len(value) == 40 || len(value) == 48)
+	isNoID := isVariable || upper.any(value) || isBareKey
+	return sure || (!isFile && isNoID)
 }
 
 // isPassword reports whether the value of a name such as api_key is more than a number, a word of a
@@ -208,6 +215,7 @@ func (s setting) isPassword(name string, isBare bool) bool {
 		return true
 	}
 	indent := blanks.start(s.text, s.nameAt)
-	isWholeLine := (indent == 0 || s.text[indent-1] == '\n') && (len(rest) == 0 || rest[0] == '\n' || rest[0] == '\r')
+	startsLine := indent == 0 || s.text[indent-1] == '\n'
+	isWholeLine := startsLine && (len(rest) == 0 || rest[0] == '\n' || rest[0] == '\r')
 	return !strings.HasPrefix(strings.ToLower(name), "secret") && (s.quoted || isWholeLine)
 }

@@ -246,7 +246,7 @@ func TestTheCatalogueIsWhatTheProgramSays(t *testing.T) {
 	}
 	// Only releases say these, or have stored them.
 	for _, code := range []string{
-		"exit.traceback", "layer.discarded", "layer.kept", "api.secret_set_short",
+		"exit.traceback", "layer.kept", "api.secret_set_short", "api.code_all_private", "api.copy_config", "api.environment_private",
 		"api.preempt_backfill", "api.preempt_option", "resume.may_be_paused", "resume.hint_may_be_paused",
 	} {
 		said[code] = true

@@ -29,7 +29,8 @@ func trainingLog(size int) []byte {
 	r := rand.New(rand.NewPCG(1, 0))
 	var b bytes.Buffer
 	for step := 0; b.Len() < size; step++ {
-		loss, done := 3*r.Float64(), step%1000
+		loss := 3 * r.Float64()
+		done := step % 1000
 		fmt.Fprintf(&b, "\rEpoch %d: %3d%%|%s%s| %d/1000 [01:%02d<02:%02d, %.2fit/s, loss=%.3f]",
 			step/1000, done/10, strings.Repeat("█", done/100), strings.Repeat(" ", 10-done/100), done, step%60, r.IntN(60), 9*r.Float64(), loss)
 		switch step % 4 {

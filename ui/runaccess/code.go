@@ -159,7 +159,8 @@ func (c *Code) Describe(ctx context.Context) (snapshot *api.CodeSnapshot, change
 	if d := c.shipped.last.Load(); d != nil && d.mask == c.mask {
 		return d.snapshot, d.changed, nil
 	}
-	snapshot, changed = new(*c.Snapshot), slices.Clone(c.denied)
+	snapshot = new(*c.Snapshot)
+	changed = slices.Clone(c.denied)
 	snapshot.Files = slices.Clone(snapshot.Files)
 	for i, f := range snapshot.Files {
 		if f.Size == 0 || f.Size > maxMasked {

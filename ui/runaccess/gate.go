@@ -147,13 +147,17 @@ func (f Files) grant(experiment uint64) (*grant, error) {
 	case f.admin:
 		g.output = m.All
 	case f.kind == sharedReader: // a secret lost in a restore must not hide the curves
-		g.output, g.text, g.binary = m.Credentials, m.Credentials, m.Credentials.ForBinary()
+		g.output = m.Credentials
 	case err != nil:
 		return nil, err
 	case f.kind == projectReader: // keys of known forms are masked in any cluster
-		g.output, g.text, g.binary = m.known, m.known, m.Credentials.ForBinary()
+		g.output = m.known
 	default:
-		g.output, g.text, g.binary = m.All, m.All, m.Credentials.ForBinary()
+		g.output = m.All
+	}
+	if !g.privileged {
+		g.text = g.output
+		g.binary = m.Credentials.ForBinary()
 	}
 	return g, nil
 }

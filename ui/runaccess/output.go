@@ -40,7 +40,8 @@ func (f Files) Output(ctx context.Context, run runs.Ref, part runs.Part) (runs.C
 	}
 	mask.InPlace(c.Data)
 	c.Data = c.Data[min(before, end):min(before+part.Most, end)]
-	c.From, c.Next = part.From, part.From+int64(len(c.Data))
+	c.From = part.From
+	c.Next = part.From + int64(len(c.Data))
 	return c, nil
 }
 

@@ -95,7 +95,8 @@ func (c *shippedCache) get(digest string) (*shipped, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.byDigest == nil || c.files > maxCachedFiles {
-		c.byDigest, c.files = map[string]*shipped{}, 0
+		c.byDigest = map[string]*shipped{}
+		c.files = 0
 	}
 	c.byDigest[digest] = s
 	c.files += len(s.files)

@@ -87,7 +87,9 @@ func TestABackupHoldsNoCredentials(t *testing.T) {
 func TestARestoredRunNeverStartsWithoutItsCredential(t *testing.T) {
 	l := newLab(t)
 	keyed := api.AddRequest{Command: []string{"train"}, Env: map[string]string{"HF_TOKEN": "mk1-variable"}}
-	failed, running, assigned := l.add(keyed), l.add(keyed), l.add(keyed)
+	failed := l.add(keyed)
+	running := l.add(keyed)
+	assigned := l.add(keyed)
 	plain := l.add(api.AddRequest{Command: []string{"train"}, Env: map[string]string{"BATCH": "256"}, Notify: []string{"https://hooks.example/0123456789"}})
 	l.finish(l.start(failed), fsm.ClassUserError, 1)
 	attempt := l.start(running)

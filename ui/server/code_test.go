@@ -162,9 +162,23 @@ func TestRerunSaysFromWhichItCame(t *testing.T) {
 		t.Errorf("variables that everybody sees: status %d, %s", w.Code, w.Body)
 	}
 	secret := l.submit("ana", fsm.Spec{Command: []string{"train"}, Env: map[string]string{"WANDB_API_KEY": "hush"}})
-	for token, want := range map[string]int{tokenBob: 403, tokenAna: 201, tokenAdmin: 201} {
-		if w := l.ask("POST", api.QueuePath(secret, "/rerun"), token, ""); w.Code != want || strings.Contains(w.Body.String(), "hush") {
-			t.Errorf("with somebody's secret: status %d, want %d: %s", w.Code, want, w.Body)
+	for _, c := range []struct {
+		token, body, want string
+		isWarned          bool
+	}{
+		{tokenAna, "", "hush", false},
+		{tokenAdmin, "", "hush", false},
+		{tokenBob, "", "", true},
+		{tokenBob, `{"env": {"WANDB_API_KEY": "mine"}}`, "mine", false},
+	} {
+		w := l.ask("POST", api.QueuePath(secret, "/rerun"), c.token, c.body)
+		if w.Code != http.StatusCreated || strings.Contains(w.Body.String(), "hush") {
+			t.Fatalf("with somebody's secret: status %d: %s", w.Code, w.Body)
+		}
+		isWarned := strings.Contains(w.Body.String(), "ana's private variables WANDB_API_KEY")
+		v := l.state.View()
+		if got := v.Spec(v.Experiment(decoded[api.Added](t, w).Experiments[0].ID)).Env["WANDB_API_KEY"]; got != c.want || isWarned != c.isWarned {
+			t.Errorf("%+v: the rerun has %q, and is warned: %v", c, got, isWarned)
 		}
 	}
 }
@@ -183,6 +197,11 @@ func TestDiffOfTwoExperiments(t *testing.T) {
 	l.finish(l.start(a), fsm.ClassCompleted, 0)
 	l.series = map[fsm.Token][]api.MetricSeries{l.state.View().Experiment(a).Token: {{Key: "loss", Last: 0.25}}}
 	d, err := l.client(l.serve(), tokenViewer).Diff(t.Context(), a, b)
+	if err != nil || len(d.Code.Files) > 0 || d.Code.Same || !strings.Contains(strings.Join(d.Notes, ""), "--share-code") {
+		t.Errorf("before the code is shared: %+v, %v", d, err)
+	}
+	l.shareCode(fsm.SharedProject)
+	d, err = l.client(l.serve(), tokenViewer).Diff(t.Context(), a, b)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -49,8 +49,10 @@ func TestCloneKeepsVariablesAndSecretsForTheirOwner(t *testing.T) {
 		t.Errorf("the whole sweep for another member: %+v", d)
 	}
 	l.want(403, "POST", api.QueuePath(id, "/clone"), tokenBob, cloneBody(t, api.Draft{Config: d.Config}))
-	l.want(403, "POST", api.QueuePath(id, "/clone"), tokenBob, `{"command": ["env"], "keep_env": ["MODE"]}`)
-	l.want(201, "POST", api.QueuePath(id, "/clone"), tokenBob, `{"command": ["env"]}`)
+	dropped := l.want(201, "POST", api.QueuePath(id, "/clone"), tokenBob, `{"command": ["env"], "keep_env": ["MODE"]}`)
+	if body := dropped.Body.String(); !strings.Contains(body, "does not get ana's private variables") {
+		t.Errorf("another member is not told of the variables: %s", body)
+	}
 	if v := l.state.View(); len(v.Spec(v.Experiment(made[0].ID+1)).Env) > 0 {
 		t.Error("another member's clone has the variables")
 	}

@@ -35,9 +35,11 @@ func TestATokenNeverChangesTheListedRole(t *testing.T) {
 		{"sso", "user", fsm.Admin, "", true},
 		{"new", "user", fsm.Admin, fsm.Admin, false},
 	} {
-		status, says := http.StatusCreated, `"token"`
+		status := http.StatusCreated
+		says := `"token"`
 		if c.isRefused {
-			status, says = http.StatusConflict, fmt.Sprintf("cvlab user role %s %s", c.user, c.role)
+			status = http.StatusConflict
+			says = fmt.Sprintf("cvlab user role %s %s", c.user, c.role)
 		}
 		l.expect("POST", "/api/tokens", fmt.Sprintf(`{"kind": %q, "user": %q, "role": %q}`, c.kind, c.user, c.role), status, says)
 		if got := l.listedUser(tokenAdmin, c.user).AssignedRole; got != c.listed {

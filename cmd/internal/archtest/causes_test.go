@@ -47,7 +47,7 @@ func isNewMessage(x ast.Expr) bool {
 // Every code in a message.Causes is in the catalog, and the program still creates it. Replacing a
 // message thus fails here until its decoders know the new one.
 func TestDecodedMessagesExist(t *testing.T) {
-	onlyInReleases := []string{"resume.file_reverted", "resume.file_left_out"}
+	onlyInReleases := []string{"layer.discarded", "resume.file_reverted", "resume.file_left_out"}
 	catalog, err := message.Source(message.English)
 	if err != nil {
 		t.Fatal(err)

@@ -60,7 +60,8 @@ func (s *Service) Get(w http.ResponseWriter, r *http.Request) error {
 
 // GetFile serves one file of a snapshot, always as a download.
 func (s *Service) GetFile(w http.ResponseWriter, r *http.Request) error {
-	digest, name := mux.Vars(r)["digest"], handler.PathValue(r, "path")
+	digest := mux.Vars(r)["digest"]
+	name := handler.PathValue(r, "path")
 	c, err := s.Readable(r, digest)
 	if err != nil {
 		return err
@@ -87,7 +88,8 @@ func (s *Service) GetFile(w http.ResponseWriter, r *http.Request) error {
 // Admit gives a submission the code with a digest, or none for "", if the caller may read it. It
 // warns about the files that the run will not get as they were shipped.
 func (s *Service) Admit(r *http.Request, made *fsm.Spec, digest string) ([]api.Problem, error) {
-	made.Code, made.BorrowedCode = digest, false
+	made.Code = digest
+	made.BorrowedCode = false
 	if digest == "" {
 		return nil, nil
 	}
