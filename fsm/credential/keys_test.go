@@ -2,6 +2,7 @@ package credential
 
 import (
 	"bytes"
+	"cmp"
 	"math/rand/v2"
 	"os"
 	"strings"
@@ -230,6 +231,22 @@ func TestShortSecretsAreMaskedAsWords(t *testing.T) {
 	for value, want := range map[string]bool{"hunter2": true, "x9!k": true, "12345678": true, "abc": false, "  abc   ": false, "482913": false, "1e-4": false, "None": false, "Train": false} {
 		if CanMask(value) != want {
 			t.Errorf("CanMask(%q) is not %v", value, want)
+		}
+	}
+}
+
+// The unchanged lines have the shapes of those in wandb, pydantic and pip.
+func TestMaskedPythonStillRuns(t *testing.T) {
+	mask := Mask{}.WithKeys().ForPython()
+	for source, want := range map[string]string{
+		"add_argument(\n  \"--api-key\",\n  type=str,\n)":       "",
+		"    password: SecretStr\n":                             "",
+		"user_password = index_info\n":                          "",
+		"login(password=\"Hunter2Hunter2\")\n":                  "login(password=\"***\")\n",
+		"# api_key: 0123456789abcdef0123456789abcdef01234567\n": "# api_key: ***\n",
+	} {
+		if got := mask.Text(source); got != cmp.Or(want, source) {
+			t.Errorf("%q became %q", source, got)
 		}
 	}
 }

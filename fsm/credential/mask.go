@@ -34,6 +34,7 @@ type Mask struct {
 	patterns *automaton
 	words    *[]string // a pointer keeps masks comparable
 	keys     bool
+	python   bool // see ForPython
 }
 
 // NewMask returns a mask for values, for each of their lines, and for the strings in values that
@@ -62,6 +63,13 @@ func NewMask(values []string) Mask {
 // config gives to names such as api_key.
 func (m Mask) WithKeys() Mask {
 	m.keys = true
+	return m
+}
+
+// ForPython returns a mask for source code that must still run. A value without quotes is a name or
+// a type there, as in password: SecretStr, unless it looks generated.
+func (m Mask) ForPython() Mask {
+	m.python = true
 	return m
 }
 
@@ -210,7 +218,8 @@ func (m Mask) find(text []byte, growing bool) spans {
 		}
 	}
 	if m.keys {
-		found = append(found, keysIn(text, growing, setting.isLeaked)...)
+		isSecret := func(s setting) bool { return s.isLeaked() && (!m.python || s.quoted || isGenerated(s.value())) }
+		found = append(found, keysIn(text, growing, isSecret)...)
 	}
 	return Apart(found)
 }

@@ -134,6 +134,7 @@ func (c calls) experiments(m *nodetest.Node, x *client.Client) uint64 {
 		printf 'a,b\n1,2\n' > '` + oddFile + `'; echo '<svg/>' > plot.svg`})
 	c.check("ShipCode", code, nil, code != "")
 	c.check("ShipCodeWithProgress", code, nil, code != "") // ShipCode calls it
+	c.codeFile(x, code)
 	request := api.AddRequest{Config: "lr: 0.1\ncvlab: {command: sh run.sh}\n", Code: code, Project: oddProject, Device: "cpu"}
 	preview, err := x.Preview(ctx, request)
 	c.check("Preview", preview, err, preview.Count == 1 && preview.Project == oddProject)

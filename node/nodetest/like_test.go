@@ -116,6 +116,8 @@ func TestAShellLikeAnotherUsersRunHasNoFiles(t *testing.T) {
 	ana, bob := newUser(t, m, "ana", fsm.Member), newUser(t, m, "bob", fsm.Member)
 	run := ana.run(api.AddRequest{Command: []string{"sh", "train.sh"}, Code: ship(t, ana.Client, "", map[string]string{"train.sh": "echo x > private"})})
 	const look = `echo "sees $(echo *) [$CVLAB_ORIGINAL_COMMAND]"`
+	bob.wantStatus(http.StatusForbidden, "POST", api.QueuePath(run.ID, "/like"), "")
+	ana.wantStatus(http.StatusOK, "PATCH", "/api/projects/default", `{"share_code": true}`)
 	_, output := bob.like(run.ID, "", look)
 	wantLines(t, output, "sees train.sh []", "warning: the files of run 1 are copied only for its owner, ana")
 

@@ -303,7 +303,7 @@ func TestTheTimeUntilARebootIsNotCharged(t *testing.T) {
 func TestARetryGetsChangesToTheShippedCode(t *testing.T) {
 	t.Parallel()
 	l := newSharedLab(t, 24)
-	code := ship(t, l.Client(), "", map[string]string{"cfg": "old\n", "todo": "x\n"})
+	code := ship(t, newPerson(t, l.Node, "ana").Client, "", map[string]string{"cfg": "old\n", "todo": "x\n"})
 	id := l.submit("ana", `case $CVLAB_ATTEMPT in
 		1) cp -p cfg copy; echo new > cfg; touch -r copy cfg; rm todo; exit 1;;
 		2) exit 1;;

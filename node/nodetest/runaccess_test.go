@@ -309,6 +309,7 @@ func TestNoPathLeaksARunsSecrets(t *testing.T) {
 		Env: map[string]string{"MY_KEY": marker + "envmy01234", "PLAIN": marker + "-plain", "MODEL": "ordinary-word"},
 	})
 	other := ana.run(api.AddRequest{Command: []string{"true"}, Code: ship(t, ana.Client, "", map[string]string{"run.sh": "true\n"})})
+	ana.wantStatus(http.StatusOK, "PATCH", "/api/projects/default", `{"share_code": true}`)
 	keys := filepath.Join(t.TempDir(), "keys")
 	session := "export HF_TOKEN=" + marker + "typed\n" + strings.ReplaceAll("step 1 X=0.3\nstep 2 X=0.2\nstep 3 X=0.1\n", "X", marker+"_loss")
 	if err := os.WriteFile(keys, []byte(session), 0o600); err != nil {
@@ -342,7 +343,7 @@ func TestNoPathLeaksARunsSecrets(t *testing.T) {
 
 	served := map[string]int{}
 	for id, files := range map[uint64][]string{
-		run.ID:   {".cvlab/out.log", ".cvlab/attempt.json", ".cvlab/stacks.json", "config.yaml", "env.txt", "conf/.env", "deploy.pem", "metrics.csv", "checkpoints/args.pt"},
+		run.ID:   {".cvlab/out.log", ".cvlab/attempt.json", ".cvlab/stacks.json", "config.yaml", "env.txt", "conf/.env", "deploy.pem", "metrics.csv", "checkpoints/args.pt", "settings.py", "exp.yaml"},
 		shell.ID: {".cvlab/out.log"},
 	} {
 		p := visitor{bob, strings.NewReplacer("{id}", fmt.Sprint(id), "{other}", fmt.Sprint(other.ID), "{code}", code, "{report}", fmt.Sprint(report.ID),

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"path"
 	"slices"
 	"strings"
 
@@ -135,11 +136,14 @@ func (c *Code) Open(ctx context.Context, f api.CodeFile) (io.ReadCloser, error) 
 
 func (c *Code) masked(ctx context.Context, f api.CodeFile) ([]byte, error) {
 	text, err := c.gate.shipped.content(ctx, c.digest, f)
-	if isBinary(text) {
-		c.mask.ForBinary().InPlaceFinal(text)
-	} else {
-		c.mask.InPlaceFinal(text)
+	mask := c.mask
+	switch {
+	case isBinary(text):
+		mask = mask.ForBinary()
+	case path.Ext(f.Path) == ".py":
+		mask = mask.ForPython()
 	}
+	mask.InPlaceFinal(text)
 	return text, err
 }
 

@@ -113,7 +113,7 @@ func TestUsageErrors(t *testing.T) {
 		"logs 3 --nonsense":   "unknown flag: --nonsense. See cvlab logs --help",
 		"run --machine m1":    "unknown flag: --machine. Choose a machine with --device MACHINE, or their number with --machines",
 		"logs":                "Missing run ID. Usage: cvlab logs ID",
-		"project set p":       "Missing --metric, --read, --unread or --keep, or a default: --python or --on-resume. Usage: cvlab project set [NAME] [flags]",
+		"project set p":       "Missing --metric, --read, --unread, --keep or --share-code, or a default: --python or --on-resume. Usage: cvlab project set [NAME] [flags]",
 		"project list p":      `Unexpected argument "p". Usage: cvlab project list`,
 	} {
 		if _, err := execute(line); err == nil || err.Error() != want || cli.ExitCode(err) != exitcode.Usage {

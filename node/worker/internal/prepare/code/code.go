@@ -35,8 +35,8 @@ type codeStore struct{ layout.Store }
 func (s *codeStore) path(digest string) string { return filepath.Join(s.Home(digest), "tree") }
 
 // checkOut gives a run its own copy of a tree. Where the filesystem can, it shares blocks with ours
-// until one of them is written to.
-func (c *Hook) checkOut(ctx context.Context, digest, into string, fill func(ctx context.Context) error, reach reach) error {
+// until one of them is written to. borrower is the run's user if the code is another's, or else "".
+func (c *Hook) checkOut(ctx context.Context, digest, into string, reach reach, borrower string) error {
 	s := &c.store
 	ctx, done := s.Together(ctx, digest)
 	defer done()
@@ -47,7 +47,7 @@ func (c *Hook) checkOut(ctx context.Context, digest, into string, fill func(ctx 
 	if err := os.RemoveAll(into); err != nil { // of a start that was broken off
 		return fmt.Errorf("copy the code: %w", err)
 	}
-	if err := fill(ctx); err != nil {
+	if err := c.copyFor(ctx, borrower, digest, into); err != nil {
 		return fmt.Errorf("copy the code: %w", err)
 	}
 	if err := complete(into, reach); err != nil {
@@ -56,8 +56,11 @@ func (c *Hook) checkOut(ctx context.Context, digest, into string, fill func(ctx 
 	return nil
 }
 
-// borrow writes another user's code as its borrower may read it.
-func (c *Hook) borrow(ctx context.Context, user, digest, into string) error {
+// copyFor copies an unpacked tree, or writes it as its borrower may read it.
+func (c *Hook) copyFor(ctx context.Context, borrower, digest, into string) error {
+	if borrower == "" {
+		return copyTree(ctx, c.store.path(digest), into)
+	}
 	if err := os.Mkdir(into, 0o755); err != nil {
 		return err
 	}
@@ -65,7 +68,7 @@ func (c *Hook) borrow(ctx context.Context, user, digest, into string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(c.lender.BringCode(ctx, user, digest, root), root.Close())
+	return errors.Join(c.lender.BringCode(ctx, borrower, digest, root), root.Close())
 }
 
 func copyTree(ctx context.Context, from, to string) error {
@@ -134,14 +137,12 @@ func (c *Hook) bringCode(ctx context.Context, o hook.Request, res *hook.Result) 
 	}
 	digest := o.Spec.Code
 	into := filepath.Join(job.Dir, layout.CodeDir)
-	fill := func(ctx context.Context) error {
-		if o.Spec.BorrowedCode {
-			return c.borrow(ctx, o.Experiment.User, digest, into)
-		}
-		return copyTree(ctx, c.store.path(digest), into)
+	borrower := ""
+	if o.Spec.BorrowedCode {
+		borrower = o.Experiment.User
 	}
 	err := o.WhileWanted(ctx, c.Replica, func(ctx context.Context) error {
-		return c.checkOut(ctx, digest, into, fill, c.reachAs(job.Account))
+		return c.checkOut(ctx, digest, into, c.reachAs(job.Account), borrower)
 	})
 	if err != nil {
 		return errors.Join(err, os.RemoveAll(into))

@@ -66,13 +66,13 @@ func asIs(to string) (string, error) { return to, nil }
 func TestCodeIsUnpackedWhileOthersEnd(t *testing.T) {
 	c := hookIn(t.TempDir(), "boot", &shelf{})
 	s, into := &c.store, filepath.Join(t.TempDir(), "run")
-	must(t, c.checkOut(t.Context(), "old", filepath.Join(t.TempDir(), "run"), asIs))
+	must(t, c.checkOut(t.Context(), "old", filepath.Join(t.TempDir(), "run"), asIs, ""))
 	c.source = &shelf{during: func() {
 		if err := s.Drop(func(digest string) bool { return digest == "d1" }); err != nil {
 			t.Error(err)
 		}
 	}}
-	must(t, c.checkOut(t.Context(), "d1", into, asIs))
+	must(t, c.checkOut(t.Context(), "d1", into, asIs, ""))
 	if text, err := os.ReadFile(filepath.Join(into, "train.py")); string(text) != "print(1)\n" {
 		t.Errorf("the run has %q, %v", text, err)
 	}
@@ -89,7 +89,7 @@ func TestRunsHaveTheirOwnCopyOfTheCode(t *testing.T) {
 	var starting sync.WaitGroup
 	for i := range 4 {
 		starting.Go(func() {
-			if err := c.checkOut(t.Context(), "d1", filepath.Join(runs, fmt.Sprint(i)), asIs); err != nil {
+			if err := c.checkOut(t.Context(), "d1", filepath.Join(runs, fmt.Sprint(i)), asIs, ""); err != nil {
 				t.Error(err)
 			}
 		})

@@ -30,9 +30,9 @@ func hookIn(dir, boot string, source Code) *Hook {
 func TestPowerLossAfterCodeIsUnpacked(t *testing.T) {
 	disk := powerloss.New(t)
 	into := filepath.Join(t.TempDir(), "run")
-	must(t, hookIn(disk.Dir, "first", &shelf{}).checkOut(t.Context(), "d1", into, asIs))
+	must(t, hookIn(disk.Dir, "first", &shelf{}).checkOut(t.Context(), "d1", into, asIs, ""))
 	disk.EachCrash(func(c powerloss.Crash) error {
-		if err := hookIn(c.Dir, "second", &shelf{}).checkOut(t.Context(), "d1", into, asIs); err != nil {
+		if err := hookIn(c.Dir, "second", &shelf{}).checkOut(t.Context(), "d1", into, asIs, ""); err != nil {
 			return err
 		}
 		if text, _ := os.ReadFile(filepath.Join(into, "train.py")); string(text) != "print(1)\n" {
