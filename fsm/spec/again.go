@@ -164,6 +164,20 @@ func WithoutPrivate(s *fsm.Spec) *fsm.Spec {
 	return &own
 }
 
+// WithoutScript returns a spec without its script and its standard input, which its config may
+// have too.
+func WithoutScript(s *fsm.Spec) *fsm.Spec {
+	own := *s
+	own.Script = ""
+	own.Stdin = ""
+	for _, key := range []string{blockKey + ".script", blockKey + ".stdin"} {
+		if s.Script+s.Stdin != "" && yamldoc.Has(own.Config, key) {
+			own.Config, _ = withSets(own.Config, []string{key + "=null"}, false) // after an error, nothing is shown
+		}
+	}
+	return &own
+}
+
 // envOf returns the variables that a config sets.
 func envOf(config string) map[string]string {
 	root, err := load(config)

@@ -85,7 +85,9 @@ func plant(t *testing.T, ana *user) planted {
 		Project: "study", Code: code, Script: "#!/bin/sh\n# " + scriptMark + "\nexec sh train.sh\n", Command: []string{"job.sh"},
 		Datasets: []string{"clinic=data"}, Env: map[string]string{"NOTE": variableMark},
 	})
-	other := ana.run(api.AddRequest{Project: "study", Command: []string{"true"}, Code: ship(t, ana.Client, "", map[string]string{"db.py": "\n"})})
+	// The web UI's Rerun puts a script into the config.
+	config := "lr: 1\ncvlab:\n  script: |\n    # " + scriptMark + "\n    true\n  stdin: " + scriptMark + "\n"
+	other := ana.run(api.AddRequest{Project: "study", Config: config, Code: ship(t, ana.Client, "", map[string]string{"db.py": "\n"})})
 	if run.ExitCode == nil || *run.ExitCode != 3 {
 		t.Fatalf("the run is %s: %s", run.Status, run.Message)
 	}
@@ -173,6 +175,9 @@ func readEverything(t *testing.T, reader *user, p planted, project string, files
 		v.try("files", "POST", `/api/queue/add {"device": "cpu", "command": ["sh", "-c", "find x; find x -type f -exec cat {} +"], "files": {"x": "`+source+`"}}`)
 	}
 	v.try("code", "POST", `/api/queue/add {"device": "cpu", "command": ["sh", "-c", "find . -type f -exec cat {} +"], "code": "{code}"}`)
+	for _, path := range []string{"", "/config", "/config?copy=1", "/draft", "/zip"} {
+		v.try("other", "GET", "/api/queue/{other}"+path)
+	}
 	v.callTools(p.id, p.other)
 	_, live := reader.request("GET", api.QueuePath(p.id, "/logs"), "", "Accept", "text/event-stream")
 	v.inspect("live output", live)

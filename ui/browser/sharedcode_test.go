@@ -17,6 +17,7 @@ func TestASwitchSharesTheCode(t *testing.T) {
 		box     = "input[name=share-code]"
 	)
 	bo := l.openAs("bo", fsm.Member, "/projects/cats")
+	bo.allow("status of 403")
 	bo.read("cats", "h1")
 	bo.settle()
 	bo.until(`!document.querySelector("` + box + `")`)

@@ -101,7 +101,7 @@ func (s *Presenter) Spec(e *fsm.Experiment) *fsm.Spec {
 	if !known {
 		shown = spec.Hidden(&s.batch(e.Batch).Spec, e.Batch)
 		if s.View.HidesCode(s.batch(e.Batch)) {
-			shown.Script, shown.Stdin = "", ""
+			shown = spec.WithoutScript(shown)
 		}
 		s.specs[e.Batch] = shown
 	}

@@ -53,7 +53,8 @@ func (f Files) Code(ctx context.Context, digest string) (*Code, error) {
 	}
 	if !readsSnapshot(v, f.user, author, batches) {
 		if seen := v.For(f.user).BatchesOfCode(digest); len(seen) > 0 {
-			return nil, errCodePrivate(v, v.Experiment(seen[0].ID), author)
+			i := max(0, slices.IndexFunc(seen, func(b *fsm.Batch) bool { return b.User == author }))
+			return nil, errCodePrivate(v, v.Experiment(seen[i].ID), author)
 		}
 		return nil, fmt.Errorf("open code %.80q: %w", digest, fs.ErrNotExist)
 	}
@@ -108,9 +109,9 @@ func readsSnapshot(v fsm.View, user, author string, batches []*fsm.Batch) bool {
 
 func errCodePrivate(v fsm.View, e *fsm.Experiment, author string) error {
 	if v.Removed(author) || author != e.User {
-		return message.Err("api.code_closed", "experiment", e.ID, "user", author).Because(ErrDenied)
+		return message.Err("api.code_closed", "user", author).Because(ErrDenied)
 	}
-	return message.Err("api.code_not_shared", "experiment", e.ID, "user", author, "project", cmdline.ShellWord(e.Project)).Because(ErrDenied)
+	return message.Err("api.code_not_shared", "user", author, "project", cmdline.ShellWord(e.Project)).Because(ErrDenied)
 }
 
 // CheckCode returns an error unless the reader may read the script and the other inputs of a run.

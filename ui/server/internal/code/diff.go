@@ -90,7 +90,7 @@ func (s *Service) Diff(r *http.Request, presenter *present.Presenter, a, b *fsm.
 // codeOf describes an experiment's code, as far as the caller may read it: shipped code, or the kit
 // on the node that ran it.
 func (s *Service) codeOf(r *http.Request, presenter *present.Presenter, e *fsm.Experiment) (message.Message, *runaccess.Code, error) {
-	if err := s.CheckScript(r, e, presenter.View.Spec(e)); err != nil {
+	if err := s.CheckRun(r, e, true); err != nil {
 		return message.Message{}, nil, err
 	}
 	if digest := presenter.View.Spec(e).Code; digest != "" {

@@ -36,10 +36,12 @@ func (s *Service) Readable(r *http.Request, digest string) (*runaccess.Code, err
 	return c, cmp.Or(output.Refusal(err), err)
 }
 
-// CheckScript returns an error if a run has a script or a standard input that the caller may not
-// read. They are in the state, but are code like the shipped files.
-func (s *Service) CheckScript(r *http.Request, e *fsm.Experiment, of *fsm.Spec) error {
-	if of.Script == "" && of.Stdin == "" {
+// CheckRun returns an error if the caller may not read what a run has shipped: its script, its
+// standard input and, if withCode is set, its code.
+func (s *Service) CheckRun(r *http.Request, e *fsm.Experiment, withCode bool) error {
+	of := s.View(r).Spec(e)
+	needsCode := withCode && of.Code != ""
+	if !needsCode && of.Script == "" && of.Stdin == "" {
 		return nil
 	}
 	return output.Refusal(s.files(r).CheckCode(e))

@@ -50,7 +50,7 @@ func (s *Handlers) Draft(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if err := s.Code.CheckScript(r, e, presenter.View.Spec(e)); err != nil {
+	if err := s.Code.CheckRun(r, e, false); err != nil {
 		return err
 	}
 	ordinal := e.Ordinal

@@ -98,7 +98,7 @@ func (s *Handlers) original(r *http.Request, q *spec.Request) (*fsm.Experiment, 
 		return nil, nil, err
 	}
 	old := repeatable(r, e, v.Spec(e).WithoutKitCopy())
-	if err := s.Code.CheckScript(r, e, old); err != nil {
+	if err := s.Code.CheckRun(r, e, q.Code == ""); err != nil {
 		return nil, nil, err
 	}
 	if q.Continue { // first, because the other errors would not name the cause
