@@ -115,11 +115,12 @@ type check struct {
 	// the state knows of a failure.
 	reached, decided, done chan struct{}
 	err                    error
+	began                  time.Time
 	validUntil             time.Time // set before done is closed
 }
 
 func newCheck() *check {
-	return &check{reached: make(chan struct{}), decided: make(chan struct{}), done: make(chan struct{})}
+	return &check{began: time.Now(), reached: make(chan struct{}), decided: make(chan struct{}), done: make(chan struct{})}
 }
 
 // startCheck returns the running check of a tree's original, or a new one. With reuse, it may also

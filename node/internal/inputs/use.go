@@ -108,7 +108,19 @@ func (o *Originals) leasedFrom(dir string) (ids []trees.ID) {
 // awaitCheck returns an error if a tree's original is known to be unusable. With brief, it
 // accepts a recent check, and waits at most checkWait for a new one.
 func (o *Originals) awaitCheck(ctx context.Context, id trees.ID, brief bool) error {
+	asked := time.Now()
 	c := o.startCheck(id, brief)
+	// A check that was already running may have passed a file that has changed since.
+	if !brief && c.began.Before(asked) {
+		select {
+		case <-c.decided:
+			if c.err == nil {
+				<-c.done // follows at once
+				c = o.startCheck(id, false)
+			}
+		case <-ctx.Done():
+		}
+	}
 	var enough <-chan time.Time
 	for reached := c.reached; ; {
 		select {
