@@ -39,10 +39,7 @@ func TestBackupAndRestore(t *testing.T) {
 	fresh.expect(t, 0, say("admin restore %s --name m2", file), "m1", "--as-new")
 	fresh.start("up")
 	fresh.waitLed()
-	l.eventually(10*time.Second, "the line that adds a machine, with an address", func() bool {
-		text, _ := os.ReadFile(fresh.Dir + ".log")
-		return strings.Contains(string(text), "cvlab join "+fresh.Mesh)
-	})
+	fresh.expect(t, 0, say("token create --join"), "cvlab join "+fresh.Mesh)
 	fresh.expect(t, 0, say("queue --all"), "first", "second", "1 completed")
 	fresh.expect(t, 0, say("machine remove m1 --it-is-off"))
 	l.letGo()

@@ -38,6 +38,7 @@ func TestASubmissionNamesTheMachineOfItsEnvironment(t *testing.T) {
 	job := word(l.idIn(sh(`FOLD={config.yaml} HF_TOKEN=hf_12345678 CUDA_VISIBLE_DEVICES=7 UNPRINTED=canary run -f --sbatch job.sh`, "HF_TOKEN", got)))
 	sh(`cvlab logs -f `+word(l.idIn(sh(`cvlab rerun `+job))), got)
 	sh(`! cvlab show --json ` + job + ` | grep canary`)
+	sh(`cvlab project set default --share-code`)
 	token := strings.TrimSpace(second.must("token", "create", "--user", "bo", "--role", "member"))
 	sh(`cvlab logs -f `+word(l.idIn(sh(`CVLAB_TOKEN=`+token+` cvlab rerun `+job, "are private"))), "got  fast")
 
