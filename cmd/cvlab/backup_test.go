@@ -39,7 +39,9 @@ func TestBackupAndRestore(t *testing.T) {
 	fresh.expect(t, 0, say("admin restore %s --name m2", file), "m1", "--as-new")
 	fresh.start("up")
 	fresh.waitLed()
-	fresh.expect(t, 0, say("token create --join"), "cvlab join "+fresh.Mesh)
+	l.eventually(10*time.Second, "the new address, at which machines join", func() bool {
+		return strings.Contains(fresh.must("machine", "list"), fresh.Mesh)
+	})
 	fresh.expect(t, 0, say("queue --all"), "first", "second", "1 completed")
 	fresh.expect(t, 0, say("machine remove m1 --it-is-off"))
 	l.letGo()
