@@ -134,7 +134,8 @@ func (c calls) experiments(m *nodetest.Node, x *client.Client) uint64 {
 		printf 'a,b\n1,2\n' > '` + oddFile + `'; echo '<svg/>' > plot.svg`})
 	c.check("ShipCode", code, nil, code != "")
 	c.check("ShipCodeWithProgress", code, nil, code != "") // ShipCode calls it
-	c.codeFile(x, code)
+	source, err := readAll(x.OpenCodeFile(ctx, code, "run.sh"))
+	c.check("OpenCodeFile", source, err, strings.Contains(source, "echo hello"))
 	request := api.AddRequest{Config: "lr: 0.1\ncvlab: {command: sh run.sh}\n", Code: code, Project: oddProject, Device: "cpu"}
 	preview, err := x.Preview(ctx, request)
 	c.check("Preview", preview, err, preview.Count == 1 && preview.Project == oddProject)
@@ -312,8 +313,10 @@ func (c calls) reports(x *client.Client, run uint64) {
 	c.check("RestoreReport", said, err, true)
 	report, err = x.Report(ctx, report.ID)
 	c.check("Report", report, err, report.Title == "Week 12")
-	page, err := readAll(x.ExportReport(ctx, report.ID, "ko", true))
+	page, err := readAll(x.ExportReport(ctx, report.ID, "ko"))
 	c.check("ExportReport", page, err, strings.Contains(page, `lang="ko"`) && strings.Contains(page, "<em>result</em>"))
+	page, err = readAll(x.ExportWholeReport(ctx, report.ID, "en"))
+	c.check("ExportWholeReport", page, err, strings.Contains(page, "<em>result</em>"))
 
 	view, err := x.SaveView(ctx, api.SavedViewRequest{Name: "Failed", Address: "/queue?state=failed"})
 	c.check("SaveView", view, err, view.ID > 0)

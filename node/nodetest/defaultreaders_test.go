@@ -23,7 +23,6 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/nodetest"
 	"github.com/deveronica/cvlab/ui/api"
-	"github.com/deveronica/cvlab/ui/api/client"
 	"github.com/deveronica/cvlab/ui/server"
 )
 
@@ -303,14 +302,4 @@ func (u *user) wantStatus(want int, method, path, body string) string {
 		u.t.Errorf("%s %s: %d, want %d: %s", method, path, status, want, response)
 	}
 	return string(response)
-}
-
-func (c calls) codeFile(x *client.Client, digest string) {
-	var text []byte
-	body, err := x.OpenCodeFile(c.t.Context(), digest, "run.sh")
-	if err == nil {
-		text, err = io.ReadAll(body)
-		err = errors.Join(err, body.Close())
-	}
-	c.check("OpenCodeFile", text, err, bytes.Contains(text, []byte("echo hello")))
 }

@@ -47,12 +47,18 @@ func (c *Client) RestoreReport(ctx context.Context, id uint64) (api.MessageAnswe
 }
 
 // ExportReport returns a report as a single HTML file. language is en or ko. The file omits the
-// runs of private projects other than the report's own, unless includePrivate is set.
-func (c *Client) ExportReport(ctx context.Context, id uint64, language string, includePrivate bool) (io.ReadCloser, error) {
-	query := url.Values{"language": {language}}
-	if includePrivate {
-		query.Set("include_private", "true")
-	}
+// runs of private projects other than the report's own.
+func (c *Client) ExportReport(ctx context.Context, id uint64, language string) (io.ReadCloser, error) {
+	return c.exportReport(ctx, id, url.Values{"language": {language}})
+}
+
+// ExportWholeReport is like ExportReport, but includes all runs that the caller may read. It is for
+// the report's author and administrators.
+func (c *Client) ExportWholeReport(ctx context.Context, id uint64, language string) (io.ReadCloser, error) {
+	return c.exportReport(ctx, id, url.Values{"language": {language}, "include_private": {"true"}})
+}
+
+func (c *Client) exportReport(ctx context.Context, id uint64, query url.Values) (io.ReadCloser, error) {
 	resp, err := c.open(ctx, call{method: http.MethodGet, path: reportPath(id) + "/export", query: query, accept: "text/html"})
 	if err != nil {
 		return nil, err

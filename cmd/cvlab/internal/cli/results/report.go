@@ -240,12 +240,14 @@ func reportExportCommand(env *cli.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			export := c.ExportWholeReport
 			if !includePrivate {
+				export = c.ExportReport
 				if err := notePrivateRuns(ctx, env.IO, c, id); err != nil {
 					return err
 				}
 			}
-			body, err := c.ExportReport(ctx, id, cmp.Or(lang, string(cli.Language())), includePrivate)
+			body, err := export(ctx, id, cmp.Or(lang, string(cli.Language())))
 			if err != nil {
 				return err
 			}
