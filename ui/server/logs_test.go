@@ -101,7 +101,7 @@ func TestLargeBinaryLogs(t *testing.T) {
 	if err != nil || !bytes.Equal(got, want) {
 		t.Fatalf("whole: %d of %d bytes, equal %t, %v", len(got), len(want), bytes.Equal(got, want), err)
 	}
-	if l.asked < 80 {
+	if l.asked < 20 {
 		t.Errorf("20 MiB were read in %d pieces: too large ones", l.asked)
 	}
 	l.finish(token, fsm.ClassCompleted, 0)

@@ -26,7 +26,7 @@ import (
 // Sizes of reading output.
 const (
 	logPiece  = 128 << 10 // bytes in one event
-	copyPiece = 256 << 10 // bytes read at once for a download; a mask reads some context with each
+	copyPiece = 1 << 20   // bytes read at once for a download; each read verifies the chunks at its ends again
 	tailPiece = 64 << 10
 	tailMost  = 64 << 20 // bytes looked through backwards for the last lines
 	maxTail   = 1_000_000
