@@ -59,8 +59,8 @@ func NewMask(values []string) Mask {
 	return m
 }
 
-// WithKeys returns a mask that also hides keys of known forms, and the values that a dump of a
-// config gives to names such as api_key.
+// WithKeys returns a mask that also hides keys of known forms, and the values of names such as
+// api_key in a dump of a config.
 func (m Mask) WithKeys() Mask {
 	m.keys = true
 	return m

@@ -79,8 +79,8 @@ func (g *grant) checkOrigin(name string, o origin) error {
 	if err != nil {
 		return err
 	}
-	// A shipped file that the run has changed may still have its content. A checkpoint is written
-	// anew, and often over one that a training in a terminal has left.
+	// A shipped file that the run has changed may still have its content. A checkpoint does not,
+	// and often replaces one that a training in a terminal has left.
 	inCode, below := strings.CutPrefix(o.name, codeDir)
 	_, isShipped := s.files[inCode]
 	if (below && isShipped && !saves.IsCheckpoint(o.name)) || s.sources[path.Base(o.name)] {

@@ -129,7 +129,7 @@ func (c *shippedCache) read(ctx context.Context, digest string) (*shipped, error
 			s.files[f.Path] = true
 			s.secrets = append(s.secrets, credential.ValuesIn(f.Path, text)...)
 		} else if isConfig {
-			s.secrets = append(s.secrets, credential.Mask{}.WithKeys().Matches(text)...)
+			s.secrets = append(s.secrets, credential.KeysInConfig(text)...)
 		}
 	}
 	return s, nil

@@ -87,7 +87,7 @@ func (s *Service) GetFile(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// Admit gives a submission the code with a digest, or none for "", if the caller may read it. It
+// Admit sets the code of a submission, which may be "" for none, if the caller may read it. It
 // warns about the files that the run will not get as they were shipped.
 func (s *Service) Admit(r *http.Request, made *fsm.Spec, digest string) ([]api.Problem, error) {
 	made.Code = digest
