@@ -109,6 +109,8 @@ type Spec struct {
 	// Places maps each directory of LocalData that a dataset may replace later to the path by which
 	// the run reaches it.
 	Places map[string]string `json:"places,omitempty" since:"18"`
+	// Terminal is nil unless the command line has submitted the spec.
+	Terminal *Terminal `json:"terminal,omitempty" since:"20"`
 	// Unused lists the keys that the request set, but that the program does not receive.
 	Unused []string `json:"unused,omitempty" since:"18"`
 	// ReadsConfig is set if the shipped code refers to the config file, although the command does not.

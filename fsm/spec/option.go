@@ -34,6 +34,9 @@ type Request struct {
 	Code string `json:"code,omitempty"`
 	// Continue makes a rerun or a clone resume from the files of its original.
 	Continue bool `json:"continue,omitempty"`
+	// Terminal lists the inputs that the command line has found. A rerun without it keeps the
+	// original's.
+	Terminal *fsm.Terminal `json:"terminal,omitempty"`
 
 	// Each option has the same name in JSON, in the cvlab: block and, with dashes, as a flag. An
 	// empty value defers to the config.

@@ -309,6 +309,9 @@ func readCode(v *yamldoc.Value) (string, error) {
 
 // ask lays what the request says over what there is.
 func (m *maker) ask() {
+	if m.request.Terminal != nil {
+		m.spec.Terminal = m.request.Terminal
+	}
 	b := &block{spec: m.spec}
 	m.request.over(b, &m.report)
 	m.spec = b.spec

@@ -1,0 +1,45 @@
+package fsm
+
+// Terminal describes what a command could read where it was submitted, beyond its tracked code.
+// Only readers of the code see it.
+type Terminal struct {
+	// Node is the submitting machine, or "" if the computer is not part of the cluster. A request has
+	// its name, and the state its ID.
+	Node string `json:"node,omitempty"`
+	// Directories are the unregistered data on that machine. None lies in another.
+	Directories []Directory `json:"directories,omitempty"`
+	// Variables names those of Spec.Exported that the command or its sources read.
+	Variables []string `json:"variables,omitempty"`
+	// Shipped lists the paths that are part of the code only because something names them.
+	Shipped []string `json:"shipped,omitempty"`
+	// Left lists what the command or its sources name, but the run does not get.
+	Left []LeftBehind `json:"left,omitempty"`
+}
+
+// Directory is unregistered data. Runs on the submitting machine use it in place, and others get a
+// copy at the same path.
+type Directory struct {
+	// Path is absolute. It is created if it does not exist.
+	Path string `json:"path"`
+	// Only limits a copy to these relative paths, which need not exist.
+	Only []string `json:"only,omitempty"`
+	// File is set if Path is a single file.
+	File bool `json:"file,omitempty"`
+}
+
+// LeftBehind is a variable or a path that does not follow a run.
+type LeftBehind struct {
+	Name  string    `json:"name"`
+	Cause LeftCause `json:"cause"`
+}
+
+// LeftCause is why an input does not follow a run.
+type LeftCause string
+
+// Values of LeftCause.
+const (
+	LeftSecret     LeftCause = "secret"     // a variable with a credential
+	LeftValue      LeftCause = "value"      // a variable whose value cannot be passed
+	LeftCredential LeftCause = "credential" // a file with credentials
+	LeftOutput     LeftCause = "output"     // an output of an earlier training
+)
