@@ -84,8 +84,11 @@ func (c *Assign) apply(t *tx) Result {
 	if why = t.view().Denied(e.User, spec); !why.IsZero() && t.meta.version() >= Version18 {
 		return refuse(Conflict, why)
 	}
+	if why = t.assignCopies(e, c.Node); !why.IsZero() {
+		return refuse(Conflict, why)
+	}
 	for _, s := range slots {
-		if in := t.view().MissingInput(spec, s.Node); in != nil {
+		if in := t.view().MissingInput(t.view().Spec(e), s.Node); in != nil {
 			return refuse(Conflict, message.New("state.input_missing", "input", in.Name(), "node", t.nameOf(s.Node)))
 		}
 	}

@@ -43,11 +43,17 @@ func (c *CopyKit) apply(t *tx) Result {
 	if r.Refused() {
 		return r
 	}
+	t.replaceInputs(&b)
+	return ok()
+}
+
+// replaceInputs stores a batch that has other inputs or code than before.
+func (t *tx) replaceInputs(b *Batch) {
 	for ordinal := range b.Count { // its uses are counted again with the new inputs
 		e := t.experiment(b.Member(ordinal))
 		t.changeUses(t.edit, e, useOf(e), treeUse{})
 	}
-	t.put(&b)
+	t.put(b)
 	for ordinal := range b.Count { // the indexes hold the batch
 		e := t.experiment(b.Member(ordinal))
 		t.changeUses(t.edit, e, treeUse{}, useOf(e))
@@ -55,7 +61,6 @@ func (c *CopyKit) apply(t *tx) Result {
 			t.storeExperiment(e)
 		}
 	}
-	return ok()
 }
 
 // UsesMachineKit reports whether a spec runs the checkout of cvlab-kit that its machine has.

@@ -34,6 +34,8 @@ type Finish struct {
 	Load *GPULoad `json:"load,omitempty" since:"6"`
 	// Refused reports that the program stopped, without progress, because its output already exists.
 	Refused bool `json:"refused,omitempty" since:"17"`
+	// Written lists the datasets and copies that it has changed.
+	Written []Written `json:"written,omitempty" since:"20"`
 	// Usage is what it used of the machine's cores, memory and disks; nil if nothing was measured.
 	Usage *ResourceUsage `json:"usage,omitempty" since:"17"`
 }
@@ -74,6 +76,7 @@ func (c *Finish) apply(t *tx) Result {
 		a.noteLoad(c.Node, *c.Load)
 	}
 	a.noteUsage(c.Node, c.Usage)
+	a.noteWritten(c.Written)
 	t.closePart(a, c.Node, ending{at: t.endOf(a, c.Ran), class: c.Class, exit: c.ExitCode, message: c.Message, follows: c.Follows})
 	return ok()
 }
@@ -108,6 +111,7 @@ func (t *tx) closeAttempt(a *Attempt, class Class, why message.Message) {
 		if e.Status.Ended() {
 			e.EndedAt = a.EndedAt
 		}
+		t.afterData(e, a)
 		t.putExperiment(e)
 	}
 }

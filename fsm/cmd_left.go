@@ -46,6 +46,7 @@ func (c *ReportLeft) apply(t *tx) Result {
 		all = append(all, c.Left)
 	}
 	a.Left = all
+	t.noteWrittenInPlace(a, slices.Concat(c.Paths, c.Guessed))
 	t.putOpenAttempt(a)
 	return ok()
 }

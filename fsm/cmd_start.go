@@ -89,6 +89,9 @@ func (c *Start) apply(t *tx) Result {
 		if e.StartedAt.IsZero() {
 			e.StartedAt = t.now
 		}
+		if e.Copies != nil {
+			e.Copies = &Copies{Inputs: e.Copies.Inputs, Read: true}
+		}
 	}
 	t.putAttempt(a)
 	t.putExperiment(e)

@@ -167,6 +167,12 @@ func (t *tx) storeExperiment(e *Experiment) {
 	if e.Status != Pending {
 		e.Staging = nil
 	}
+	if e.Status != Running && e.Copies != nil && !e.Copies.Read {
+		e.Copies = nil
+	}
+	if !e.Status.Ended() {
+		e.PutBack = nil
+	}
 	if p := t.meta.Promise; p != nil && p.Experiment == e.ID && e.Status != Pending {
 		t.meta.Promise = nil
 	}

@@ -108,6 +108,10 @@ var commandKinds = sync.OnceValue(func() map[string]commandKind {
 		{new(Withhold), Version19},
 		{new(ChooseFiles), Version19},
 		{new(DeleteCheckpoints), Version19},
+		{new(WantScan), Version20},
+		{new(ReportScan), Version20},
+		{new(ReportPutBack), Version20},
+		{new(UseLatest), Version20},
 	}
 	byName := make(map[string]commandKind, len(all))
 	for _, k := range all {

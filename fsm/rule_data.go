@@ -39,6 +39,9 @@ func (v View) BlockedByData(e *Experiment) message.Message {
 			continue
 		}
 		switch d := v.datasetNamed(in.Dataset); {
+		case in.Latest: // its original may have a new version
+		case in.IsCopy():
+			return message.New("terminal.gone", "path", in.Path, "experiment", e.ID)
 		case d == nil:
 			return message.New("data.removed", "dataset", in.Dataset, "experiment", e.ID)
 		case !v.MayUseDataset(e.User, d):
@@ -117,6 +120,7 @@ func (t *tx) chooseDataset(e *Experiment, c DatasetChoice) message.Message {
 		}
 		s.Inputs[i].Tree = chosen.Tree
 		s.Inputs[i].Version = chosen.Version
+		s.Inputs[i].Latest = false
 		used = true
 	}
 	for _, dir := range v.ReplaceLocalData(&s, chosen, cmp.Or(c.Replaces, d.Path)) {
@@ -138,7 +142,7 @@ func (t *tx) chooseDataset(e *Experiment, c DatasetChoice) message.Message {
 // hasRoomAt reports whether a spec can get another dataset at an absolute path.
 func (s *Spec) hasRoomAt(dir string) bool {
 	overlaps := func(in Input) bool { return subpath.Within(dir, in.Path) || subpath.Within(in.Path, dir) }
-	return validTreePath(dir) && len(s.Inputs) < MaxInputs && !slices.ContainsFunc(s.Inputs, overlaps)
+	return validTreePath(dir) && len(s.Inputs) < MaxInputs && !s.Terminal.Overlaps(dir) && !slices.ContainsFunc(s.Inputs, overlaps)
 }
 
 // Unrequested returns the dataset in which a path lies, if an experiment's user may use it and the
@@ -160,8 +164,11 @@ func (e *Experiment) setData(s *Spec, history []message.Message) {
 		return e.Attempts == 0 || slices.ContainsFunc(earlier, func(o message.Message) bool { return subject(o) == subject(m) })
 	}
 	e.Data = &Data{
-		Datasets:  slices.DeleteFunc(slices.Clone(s.Inputs), func(in Input) bool { return !isDataset(in) }),
+		Datasets:  slices.DeleteFunc(slices.Clone(s.Inputs), func(in Input) bool { return !isDataset(in) || in.IsCopy() }),
 		LocalData: s.LocalData, History: slices.Concat(earlier, slices.DeleteFunc(history, unread)),
+	}
+	for i := range e.Data.Datasets {
+		e.Data.Datasets[i].Latest = false // UseLatest changes only the batch
 	}
 	e.Lacks = nil
 }

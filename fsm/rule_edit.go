@@ -94,6 +94,9 @@ func (e *Experiment) Apply(s *Spec) {
 		s.Inputs = slices.Concat(d.Datasets, slices.DeleteFunc(slices.Clone(s.Inputs), isDataset))
 		s.LocalData = d.LocalData
 	}
+	if e.Copies != nil {
+		s.Inputs = slices.Concat(s.Inputs, e.Copies.Inputs)
+	}
 	s.OnResume = cmp.Or(e.OnResume, s.OnResume)
 	if s.OnResume == OnResumeAuto {
 		s.OnResume = ""
@@ -102,7 +105,7 @@ func (e *Experiment) Apply(s *Spec) {
 
 // Edited reports whether the experiment has options of its own, and not only those of its batch.
 func (e *Experiment) Edited() bool {
-	return e.TimeLimit != nil || e.Resumable != "" || e.Needs != nil || e.Data != nil || e.OnResume != ""
+	return e.TimeLimit != nil || e.Resumable != "" || e.Needs != nil || e.Data != nil || e.Copies != nil || e.OnResume != ""
 }
 
 // For returns the batch as it applies to one of its experiments: a copy with the experiment's own
@@ -111,7 +114,7 @@ func (b *Batch) For(e *Experiment) *Batch {
 	if b == nil {
 		return nil
 	}
-	if e.TimeLimit == nil && e.Needs == nil && e.Data == nil && e.OnResume == "" {
+	if e.TimeLimit == nil && e.Needs == nil && e.Data == nil && e.Copies == nil && e.OnResume == "" {
 		return b
 	}
 	own := *b

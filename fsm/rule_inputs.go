@@ -76,6 +76,9 @@ func (t *tx) keepForRetry(e *Experiment) {
 
 // needed reports whether a tree's last copy must be kept.
 func (f *tables) needed(tree *Tree, now time.Time) bool {
+	if tree.IsDirectory() {
+		return f.treeUses.get(tree.ID).active > 0
+	}
 	return f.treeUses.get(tree.ID).kept > 0 || tree.KeepUntil.After(now) || tree.RetryUntil.After(now) || f.isCurrent(tree.ID)
 }
 
@@ -84,6 +87,8 @@ func (f *tables) unused(tree *Tree, now time.Time) bool {
 	switch {
 	case tree.Kind == TreeEnvironment:
 		return !f.needed(tree, now)
+	case tree.IsDirectory():
+		return !f.needed(tree, now) && !tree.CachedUntil.After(now)
 	case f.treeUses.get(tree.ID).active > 0 || tree.KeepUntil.After(now) || f.isCurrent(tree.ID):
 		return false
 	}
@@ -144,6 +149,10 @@ func (t *tx) redateTrees(r redating, old tables) {
 				*until = latest
 				r.moved = true
 			}
+		}
+		if latest := r.to.Add(latestCached); tree.CachedUntil.After(latest) {
+			tree.CachedUntil = latest
+			r.moved = true
 		}
 		r.move(&tree.CreatedAt)
 		if r.changed() {

@@ -162,6 +162,8 @@ type meta struct {
 	// FixedLimits is the log position of the raise to Version17. The supervisors of earlier
 	// attempts may be unable to change their time limit.
 	FixedLimits Token `json:"fixed_limits,omitzero"`
+	// PutBacks is the result of View.PutBacks.
+	PutBacks []uint64 `json:"put_backs,omitempty"`
 	// Reports and SavedViews are the numbers given out so far.
 	Reports    uint64 `json:"reports,omitempty"`
 	SavedViews uint64 `json:"views,omitempty"`

@@ -93,6 +93,9 @@ type Batch struct {
 	Program string `json:"-"`
 	// ResumeKey is the name of its program in a ResumeRecord. No snapshot has it.
 	ResumeKey string `json:"-"`
+	// Scan is zero unless another machine has needed its directories. Only View.Batch has the
+	// current one.
+	Scan Scan `json:"scan,omitzero"`
 	// Resumed is set if the latest verdict on an attempt of its experiments is VerdictResumed.
 	Resumed bool `json:"resumed,omitempty"`
 	// Halted is set once its experiments were seen to fail alike on two machines; see haltSweep.
@@ -150,6 +153,10 @@ type Experiment struct {
 	Needs    *Needs `json:"needs,omitempty"`
 	// Data is nil unless its datasets were changed after the submission. View.Spec applies it.
 	Data *Data `json:"data,omitempty"`
+	// Copies is nil unless it runs with copies of its directories. View.Spec adds them to Inputs.
+	Copies *Copies `json:"copies,omitempty"`
+	// PutBack is nil unless it has ended after writing into them.
+	PutBack *PutBack `json:"put_back,omitempty"`
 	// Resumable overrides Spec.Resumable after an edit.
 	Resumable ResumableChoice `json:"resumable,omitempty"`
 	// StaysResumable is set while it has an open attempt that it got by being resumable.
@@ -317,6 +324,8 @@ type Attempt struct {
 	// Verdict and Evidence are as in ReportResume.
 	Verdict  Verdict         `json:"verdict,omitempty"`
 	Evidence message.Message `json:"evidence,omitzero"`
+	// Written is as in Finish, for all its machines.
+	Written []Written `json:"written,omitempty"`
 	// Borrowed, Overtook and Waived are as in Assign.
 	Borrowed bool     `json:"borrowed,omitempty"`
 	Overtook bool     `json:"overtook,omitempty"`

@@ -1,5 +1,7 @@
 package fsm
 
+import "path"
+
 // Terminal describes what a command could read where it was submitted, beyond its tracked code.
 // Only readers of the code see it.
 type Terminal struct {
@@ -8,6 +10,8 @@ type Terminal struct {
 	Node string `json:"node,omitempty"`
 	// Directories are the unregistered data on that machine. None lies in another.
 	Directories []Directory `json:"directories,omitempty"`
+	// Borrowed is set if they are another user's. Runs then get only copies, and put nothing back.
+	Borrowed bool `json:"borrowed,omitempty"`
 	// Variables names those of Spec.Exported that the command or its sources read.
 	Variables []string `json:"variables,omitempty"`
 	// Shipped lists the paths that are part of the code only because something names them.
@@ -25,6 +29,15 @@ type Directory struct {
 	Only []string `json:"only,omitempty"`
 	// File is set if Path is a single file.
 	File bool `json:"file,omitempty"`
+}
+
+// input returns the input that provides a tree of the directory. That of a file has only the file.
+func (d Directory) input(tree string) Input {
+	in := Input{Tree: tree, Kind: TreeDataset, Path: d.Path}
+	if d.File {
+		in.Sub = path.Base(d.Path)
+	}
+	return in
 }
 
 // LeftBehind is a variable or a path that does not follow a run.

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -75,6 +76,8 @@ type Tree struct {
 	// before it started.
 	KeepUntil  time.Time `json:"keep_until,omitzero"`
 	RetryUntil time.Time `json:"retry_until,omitzero"`
+	// CachedUntil is how long the copies of a Directory stay, unless machines need the space.
+	CachedUntil time.Time `json:"cached_until,omitzero"`
 	// Holders are sorted by node, with at most one for each.
 	Holders []Holder `json:"holders,omitempty"`
 	// GivenTo is the recipient of a Transfer. Owner stays, because it is part of the manifest and
@@ -168,12 +171,17 @@ type Input struct {
 	Hub string `json:"hub,omitempty"`
 	// Optional is set if machines without the tree may run the experiment too.
 	Optional bool `json:"optional,omitempty"`
+	// Latest is set until UseLatest, if the run is to get what the original holds at its submission.
+	Latest bool `json:"latest,omitempty" since:"20"`
 	// Guessed is set from when the API infers a dataset from a path until it has checked that.
 	Guessed bool `json:"-"`
 }
 
 // Name returns the input's name for use in messages: "dataset ana/coco", "environment /opt/env".
 func (in Input) Name() message.Message {
+	if in.IsCopy() {
+		return message.New("terminal.input", "name", path.Base(in.Path))
+	}
 	if in.Kind == TreeDataset {
 		return message.New("state.input_dataset", "dataset", in.Dataset)
 	}
@@ -199,7 +207,7 @@ func useOf(e *Experiment) treeUse {
 
 // countUses updates the index of uses for an experiment that changes from old, which may be nil.
 func (f *tables) countUses(e *edit, old, now *Experiment) {
-	if old != nil && old.Data != now.Data {
+	if old != nil && (old.Data != now.Data || old.Copies != now.Copies) {
 		f.changeUses(e, old, useOf(old), treeUse{})
 		old = nil
 	}
@@ -223,7 +231,7 @@ func (f *tables) changeUses(e *edit, x *Experiment, was, is treeUse) {
 	if b.Spec.CodeBytes > 0 {
 		countUse(e, &f.codeBatches, b.ID, treeUse{kept: was.kept}, treeUse{kept: is.kept})
 	}
-	if len(b.Spec.Inputs)+len(b.Spec.LocalData) > 0 {
+	if len(b.Spec.Inputs)+len(b.Spec.LocalData)+len(b.Spec.Directories()) > 0 {
 		countUse(e, &f.travelers, b.ID, treeUse{active: was.active}, treeUse{active: is.active})
 	}
 }

@@ -67,7 +67,7 @@ func (v View) SameTrees(o View) bool {
 // TreeUsers returns the number of experiments that refer to a tree and have not ended.
 func (v View) TreeUsers(id string) int { return v.treeUses.get(id).active }
 
-// BatchesWithInputs iterates over the batches that have Inputs or LocalData and an experiment that
+// BatchesWithInputs iterates over the batches that have data or Inputs and an experiment that
 // has not ended. It visits no experiments.
 func (v View) BatchesWithInputs() iter.Seq[*Batch] {
 	return func(yield func(*Batch) bool) {
@@ -107,6 +107,9 @@ func (v View) MayUseDataset(user string, d *Dataset) bool {
 func (v View) Unavailable(in Input) message.Message {
 	if t := v.trees.get(in.Tree); t != nil && slices.ContainsFunc(t.Holders, func(h Holder) bool { return h.State == HolderComplete }) {
 		return message.Message{}
+	}
+	if in.IsCopy() {
+		return message.New("terminal.unheld", "input", in.Name())
 	}
 	if in.Kind != TreeDataset {
 		return message.New("state.environment_gone", "path", in.Path)

@@ -51,8 +51,8 @@ type batch struct {
 	running []uint64          // running experiments, including this plan's
 	parents []uint64          // not completed yet
 	lost    uint64            // a parent that can never complete and so blocks it; 0 for none
-	// choosing is set if its parents have ended, but their files have yet to be chosen.
-	choosing bool
+	// preparing says what it waits for although its parents have ended, and prepared what ends that.
+	preparing, prepared message.Message
 	// allowances holds the limits of the batch's user and project.
 	allowances []*allowance
 	// stuck is set once one of its experiments, with the need it was submitted with, has found no
@@ -74,14 +74,14 @@ func (d *demand) needOf(b *batch, q *fsm.Queued) *need {
 	if typical && b.need != nil && b.need.entries == entries && b.need.recipient == recipient {
 		return b.need
 	}
-	if e.Needs != nil || e.Data != nil {
+	if e.Needs != nil || e.Data != nil || e.Copies != nil {
 		spec = &q.Submission.Spec
 	}
 	k := keyOf(spec, d.s.hasGPU)
 	k.entries = entries
 	k.share = d.s.shareOf(q, &k)
 	k.leastMemory = e.LeastMemory
-	k.inputText = inputText(b.user, spec)
+	k.inputText = inputText(b, spec)
 	k.recipient = recipient
 	k.closed = d.closedTo(b.user)
 	k.account = d.s.outsiders[b.user]
@@ -159,7 +159,7 @@ func (d *demand) intern(k needKey, b *batch, spec *fsm.Spec, lacks map[string]fs
 		n.lacks = lacks
 		d.s.failures.exclude(n, b.id, b.user, spec)
 		if k.inputText != "" {
-			d.s.require(n, b.user, spec)
+			d.s.require(n, b, spec)
 		}
 		d.needs[k] = n
 	}
@@ -201,17 +201,14 @@ func (d *demand) newBatch(stored *fsm.Batch) *batch {
 	}
 	b := &batch{id: id, user: stored.User, spec: spec, allowances: d.allowancesOf(stored.User, spec.ProjectName()), running: d.siblings[id], faults: d.s.failures.faultsWith(id, spec)}
 	b.parents, b.lost = d.s.view.Waits(spec)
-	b.choosing = len(b.parents) == 0 && spec.DefersFiles()
+	if len(b.parents) == 0 {
+		b.preparing, b.prepared = d.s.awaitedInputs(stored)
+	}
 	b.parents = slices.DeleteFunc(b.parents, func(id uint64) bool { return d.s.ended[id] && !slices.Contains(spec.AfterFailure, id) })
 	if stored.Count > 1 { // a single run is not looked up again
 		d.batches[id] = b
 	}
 	return b
-}
-
-// awaitsChoice returns the wait reason of a spec whose files are being chosen.
-func (s *survey) awaitsChoice(spec *fsm.Spec) message.Message {
-	return message.New("files.choosing", "experiments", numbered(s.view.DeferredSources(spec)))
 }
 
 // lostParent returns the reason why a batch can never start.

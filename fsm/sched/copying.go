@@ -111,6 +111,9 @@ func (ct *copyTracker) onlyCopies(n *need, matches []match, fit int, idle []*mac
 	if i := slices.IndexFunc(matches, func(v match) bool { return v.lacking == unprepared }); i >= 0 {
 		return message.New("layer.preparing", "node", matches[i].Name, "input", n.preparing(matches[i].machine).name)
 	}
+	if i := slices.IndexFunc(matches, func(v match) bool { return v.lacking == unscanned && v.enoughSlots(n) }); i >= 0 {
+		return matches[i].unfit
+	}
 	if fit+len(idle) >= n.nodes {
 		return message.New("plan.awaits_copy", "inputs", namesOfInputs(ct.missingOn(n, idle[0])))
 	}
@@ -139,7 +142,7 @@ func (ex *explainer) missingCopies(id uint64, n *need, matches []match, idle []*
 	case fit >= n.nodes:
 	case fit+len(idle) >= n.nodes:
 		return message.New("plan.copy_completes", "inputs", namesOfInputs(ex.s.copies.missingOn(n, idle[0])), "nodes", idle[0].Name)
-	case slices.ContainsFunc(matches, func(v match) bool { return v.lacking == unchecked || v.lacking == unprepared || v.lacking == unable }):
+	case slices.ContainsFunc(matches, func(v match) bool { return v.lacking > uncopied && v.lacking != unanswered }):
 		return message.New("plan.node_with_inputs_needed", "request", n.request(ex.s))
 	}
 	return message.Message{}

@@ -18,8 +18,9 @@ func (p *pass) usersOfTrees(queue []*fsm.Queued) (users map[string][]*fsm.Queued
 		if p.stager.unplaced(q) {
 			last = i + 1
 		}
-		for j := range q.Submission.Spec.Inputs {
-			id := q.Submission.Spec.Inputs[j].Tree
+		inputs := p.view.WithScan(q.Experiment, &q.Submission.Spec)
+		for j := range inputs {
+			id := inputs[j].Tree
 			s, known := statuses[id]
 			if !known {
 				st := p.copies.locate(id)

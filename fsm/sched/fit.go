@@ -45,8 +45,8 @@ func Preview(in Input, user string, spec *fsm.Spec, count int) Fit {
 	case b.lost != 0:
 		f.Waiting = message.New("plan.none_ever_starts", "reason", p.lostParent(b))
 		return f
-	case b.choosing:
-		f.Waiting = p.awaitsChoice(spec)
+	case !b.preparing.IsZero():
+		f.Waiting = b.preparing
 		return f
 	case len(b.parents) > 0:
 		f.Waiting = message.New("plan.all_wait_for_dependencies", "experiments", numbered(b.parents))

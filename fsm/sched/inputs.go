@@ -19,6 +19,8 @@ type inputs struct {
 	waived []input
 	// denied is set if the user has lost access to a dataset.
 	denied message.Message
+	// terminal is nil unless the need has directories, and no copies of its own yet.
+	terminal *terminal
 }
 
 type input struct {
@@ -39,11 +41,14 @@ type directory struct {
 
 // inputText returns a string that is equal for submissions with equal inputs, and empty if there
 // are none.
-func inputText(user string, spec *fsm.Spec) string {
-	if len(spec.Inputs)+len(spec.LocalData) == 0 {
+func inputText(b *batch, spec *fsm.Spec) string {
+	if len(spec.Inputs)+len(spec.LocalData)+len(spec.Directories()) == 0 {
 		return ""
 	}
-	parts := append(make([]string, 0, 8), user)
+	parts := append(make([]string, 0, 8), b.user)
+	if len(spec.Directories()) > 0 { // each batch has its own scan
+		parts = append(parts, strconv.FormatUint(b.id, 10))
+	}
 	for _, in := range spec.Inputs {
 		parts = append(parts, in.Tree, in.Dataset.Owner, in.Dataset.Name, in.Path, strconv.FormatBool(in.Optional))
 	}
@@ -52,14 +57,19 @@ func inputText(user string, spec *fsm.Spec) string {
 
 // require adds a submission's inputs to a new need. An optional input is treated as required while
 // enough machines have it or can get it, so it decides where a run starts but never whether.
-func (s *survey) require(n *need, user string, spec *fsm.Spec) {
-	n.inputs = &inputs{denied: s.view.Denied(user, spec)}
+func (s *survey) require(n *need, b *batch, spec *fsm.Spec) {
+	user := b.user
+	n.inputs = &inputs{denied: s.view.Denied(user, spec), terminal: s.terminalOf(b.id, spec)}
+	all := spec.Inputs
+	if t := n.inputs.terminal; t != nil {
+		all = slices.Concat(all, t.copies)
+	}
 	for _, path := range spec.LocalData {
 		n.inputs.directories = append(n.inputs.directories, directory{path, Directory{user, path}.Key()})
 	}
 	for _, optional := range []bool{false, true} {
-		for i := range spec.Inputs {
-			given := &spec.Inputs[i]
+		for i := range all {
+			given := &all[i]
 			st := s.copies.locate(given.Tree)
 			if isOptional(given) != optional || slices.ContainsFunc(n.inputs.trees, func(in input) bool { return in.locatedTree == st }) {
 				continue
@@ -101,7 +111,7 @@ func (s *survey) attainable(n *need, in input) bool {
 		suits := returns(m) && !m.NoExec && !m.Draining && len(m.GPUs) >= n.gpus && isRequested
 		if !suits {
 			v := s.judge(n, m)
-			suits = v.eligible() || v.lacking == unchecked || v.lacking == unanswered
+			suits = v.eligible() || v.lacking == unchecked || v.lacking == unscanned || v.lacking == unanswered
 		}
 		if suits {
 			able++
@@ -120,6 +130,7 @@ const (
 	noShortage shortage = iota
 	uncopied            // it lacks trees, and all of them can be copied to it now
 	unchecked           // it has not reported on a local data directory yet
+	unscanned           // the submitting machine has yet to read its directories
 	unprepared          // it has the trees, and is preparing the user's view of one
 	unanswered          // a file server that the need depends on does not respond there
 	unable              // it cannot get the inputs now, or cannot use them
@@ -155,6 +166,9 @@ func (ct *copyTracker) shortageOf(n *need, m *machine) (shortage, message.Messag
 	if pending != "" {
 		return unchecked, message.New("plan.node_checks_directory", "path", pending)
 	}
+	if t := n.inputs.terminal; t != nil && t.lacking != noShortage && t.inPlace != m.ID {
+		return t.lacking, t.why
+	}
 	missing := ct.missingOn(n, m)
 	if len(missing) == 0 {
 		if in := n.preparing(m); in != nil {
@@ -171,7 +185,7 @@ func (ct *copyTracker) shortageOf(n *need, m *machine) (shortage, message.Messag
 // preparing returns a tree of a need whose view a machine has not reported yet, or nil.
 func (n *need) preparing(m *machine) *input {
 	for i, in := range n.inputs.trees {
-		if in.view != "" && !m.inputs.Directories[in.view] {
+		if in.view != "" && n.uses(in, m) && !m.inputs.Directories[in.view] {
 			return &n.inputs.trees[i]
 		}
 	}
@@ -261,5 +275,8 @@ func namesOfInputs(list []input) any {
 
 // uses reports whether the need uses an input on a machine; see fsm.Spec.On.
 func (n *need) uses(in input, m *machine) bool {
+	if t := n.inputs.terminal; t != nil && in.spec.IsCopy() {
+		return t.inPlace != m.ID
+	}
 	return n.usesSnapshot(m) || in.Kind != fsm.TreeEnvironment
 }

@@ -171,7 +171,7 @@ func (p *pass) hindrance(q *fsm.Queued, b *batch) cause {
 	switch {
 	case b.lost != 0:
 		return neverStarts
-	case len(b.parents) > 0 || b.choosing:
+	case len(b.parents) > 0 || !b.preparing.IsZero():
 		return afterParents
 	case !q.Ordinary && q.NotBefore.After(p.now):
 		return notYet
@@ -191,6 +191,9 @@ func (p *pass) visit(q *fsm.Queued) outcome {
 		p.plan.wake(p.now, q.NotBefore)
 	case noSlot:
 		p.place(q, &o)
+		if o.cause == noSlot {
+			p.requestScan(p.demand.needOf(b, q))
+		}
 		b.stuck = (o.cause == noSlot || o.cause == atLimit) && b.isTypical(q) && p.slicer.awaited[q.ID] == nil
 	}
 	return o

@@ -77,8 +77,8 @@ func (ex *explainer) reason(id uint64, ofNeed map[*need]said) message.Message {
 	case givenUp:
 		return ex.s.failures.givesUp(o.queued, o.need)
 	case afterParents:
-		if o.choosing {
-			return ex.s.awaitsChoice(o.spec)
+		if !o.preparing.IsZero() {
+			return o.preparing
 		}
 		return waitsFor(o.spec, o.parents)
 	case notYet:
@@ -222,7 +222,7 @@ func (ex *explainer) noSlot(n *need) said {
 	// A free machine beside a waiting run needs an explanation.
 	excluded := func(v match) bool {
 		unsuitable := !v.fits() && n.excluded.any() && n.freeButUnsuitable(v.machine)
-		return unsuitable || (v.lacking == unable || v.lacking == unanswered || v.lacking == unprepared) && v.enoughSlots(n)
+		return unsuitable || (v.lacking == unable || v.lacking == unanswered || v.lacking == unprepared || v.lacking == unscanned) && v.enoughSlots(n)
 	}
 	if i := slices.IndexFunc(matches, excluded); i >= 0 {
 		s.reason = message.New("plan.free_but_excluded", "reason", s.reason, "node", matches[i].Name, "state", matches[i].unfit)

@@ -194,6 +194,8 @@ type Plan struct {
 	// Wanted are the copies to start for pending experiments, and Unwanted those to call off.
 	Wanted   []Copy `json:"wanted,omitempty"`
 	Unwanted []Copy `json:"unwanted,omitempty"`
+	// Scans asks submitting machines to read the directories of batches.
+	Scans []fsm.WantScan `json:"scans,omitempty"`
 	// Stages asks machines for the files of earlier attempts.
 	Stages []fsm.Stage `json:"stages,omitempty"`
 	// Promise is a new one; nil leaves the state's as it is.
@@ -204,7 +206,7 @@ type Plan struct {
 
 // Empty says that there is nothing to do.
 func (p *Plan) Empty() bool {
-	return len(p.Assignments)+len(p.Cancels)+len(p.Withdrawals)+len(p.Excuses)+len(p.GiveUps)+len(p.Releases)+len(p.Preemptions)+len(p.Pauses)+len(p.Unpauses)+len(p.Wanted)+len(p.Unwanted)+len(p.Stages) == 0 && p.Promise == nil
+	return len(p.Assignments)+len(p.Cancels)+len(p.Withdrawals)+len(p.Excuses)+len(p.GiveUps)+len(p.Releases)+len(p.Preemptions)+len(p.Pauses)+len(p.Unpauses)+len(p.Wanted)+len(p.Unwanted)+len(p.Scans)+len(p.Stages) == 0 && p.Promise == nil
 }
 
 // started returns the set of experiments that the plan assigns.

@@ -131,8 +131,8 @@ func (ex *explainer) explain(e *fsm.Experiment, o outcome, planned []string, x *
 	}
 	switch o.cause {
 	case afterParents:
-		if o.choosing {
-			x.Start = message.New("files.choice_made")
+		if !o.preparing.IsZero() {
+			x.Start = o.prepared
 			return
 		}
 		x.Blocking, x.Start = distinct(o.parents), message.New("plan.dependencies_complete", "experiments", numbered(o.parents))

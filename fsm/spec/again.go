@@ -141,7 +141,7 @@ func merged(old, before, with *fsm.Spec) fsm.Spec {
 			to.Field(i).Set(reflect.ValueOf(&was).Elem().Field(i))
 		}
 	}
-	s.Inputs = inputsAgain(old.Inputs, before.Inputs, with.Inputs)
+	s.Inputs = slices.DeleteFunc(inputsAgain(old.Inputs, before.Inputs, with.Inputs), fsm.Input.IsCopy)
 	return s
 }
 

@@ -162,7 +162,7 @@ func Overlapping(inputs []fsm.Input, name string) *fsm.Input {
 func askedDatasets(s *fsm.Spec) any {
 	var all []string
 	for _, in := range s.Inputs {
-		if in.Kind == fsm.TreeDataset {
+		if in.Kind == fsm.TreeDataset && !in.IsCopy() {
 			all = append(all, FormatDataset(in))
 		}
 	}

@@ -265,7 +265,7 @@ func refusedByKit(warnings []Problem) Problem {
 // it names one, or has a dataset that does not download itself.
 func ReadsKitData(s *fsm.Spec, entries []string) bool {
 	root, err := load(s.Config)
-	if err != nil || len(entries) == 0 || len(s.Inputs)+len(s.LocalData) > 0 {
+	if err != nil || len(entries) == 0 || len(s.Inputs)+len(s.LocalData)+len(s.Directories()) > 0 {
 		return err != nil
 	}
 	local := slices.ContainsFunc(entries, func(name string) bool { return strings.Contains(s.Config, "data/"+name) })

@@ -1,0 +1,218 @@
+package fsm
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
+	"github.com/deveronica/cvlab/fsm/message"
+)
+
+// This file decides how runs get the Directories of their Terminal. See ui/docs/dev/inputs.md.
+
+// Scan is what the submitting machine has read of a batch's directories, for the other machines.
+type Scan struct {
+	// Inputs has a tree for each directory, or none before the first scan.
+	Inputs []Input `json:"inputs,omitempty"`
+	// Wanted is set while another machine waits for a scan.
+	Wanted bool `json:"wanted,omitempty"`
+	// Seen is the log index at which the last scan began, and Changed the last one at which a run
+	// changed a directory.
+	Seen    uint64 `json:"seen,omitempty"`
+	Changed uint64 `json:"changed,omitempty"`
+	// Problem says why the last scan has failed, and At when.
+	Problem message.Message `json:"problem,omitzero"`
+	At      time.Time       `json:"at,omitzero"`
+}
+
+// Copies are the trees that an experiment gets instead of its directories.
+type Copies struct {
+	Inputs []Input `json:"inputs"`
+	// Read is set once an attempt has started with them. All later ones then get the same.
+	Read bool `json:"read,omitempty"`
+}
+
+// IsCopy reports whether an input stands for a Directory.
+func (in Input) IsCopy() bool { return in.Kind == TreeDataset && in.Dataset.Name == "" }
+
+// IsDirectory reports whether a tree was read from a Directory. Its lineage is then that path.
+func (i *TreeInfo) IsDirectory() bool { return i.Kind == TreeDataset && validTreePath(i.Lineage) }
+
+// Directories returns the unregistered data of a spec.
+func (s *Spec) Directories() []Directory {
+	if s.Terminal == nil {
+		return nil
+	}
+	return s.Terminal.Directories
+}
+
+// Overlaps reports whether a path is in or above one of the directories.
+func (t *Terminal) Overlaps(name string) bool {
+	return t != nil && slices.ContainsFunc(t.Directories, func(d Directory) bool {
+		return subpath.Within(name, d.Path) || subpath.Within(d.Path, name)
+	})
+}
+
+func (t *Terminal) shares(other *Terminal) bool {
+	return t != nil && other != nil && t.Node == other.Node &&
+		slices.ContainsFunc(other.Directories, func(d Directory) bool { return t.Overlaps(d.Path) })
+}
+
+// Predecessors returns the runs that a spec waits for, directly or not, in the order of their IDs.
+func (v View) Predecessors(s *Spec) (found []*Experiment) {
+	seen := map[uint64]bool{}
+	visited := map[uint64]bool{} // batches
+	for pending := []*Spec{s}; len(pending) > 0; pending = pending[1:] {
+		pending[0].parents(func(id uint64, _ func(Status) bool) {
+			e := v.Experiment(id)
+			if e == nil || seen[id] {
+				return
+			}
+			seen[id] = true
+			found = append(found, e)
+			if !visited[e.Batch] {
+				visited[e.Batch] = true
+				pending = append(pending, v.Spec(e))
+			}
+		})
+	}
+	slices.SortFunc(found, func(a, b *Experiment) int { return cmp.Compare(a.ID, b.ID) })
+	return found
+}
+
+// Unreturned returns the predecessors of a spec whose writes its directories lack.
+func (v View) Unreturned(s *Spec) []*Experiment {
+	return slices.DeleteFunc(v.Predecessors(s), func(e *Experiment) bool {
+		return e.PutBack == nil || e.PutBack.Reason.IsZero() || !e.HasFiles() || !s.Terminal.shares(v.Spec(e).Terminal)
+	})
+}
+
+// InPlaceOn returns the machine on which a run that has no Copies uses its directories themselves,
+// or "" if it needs copies everywhere.
+func (v View) InPlaceOn(s *Spec) string {
+	if s.Terminal.Borrowed || s.Device.Nodes > 1 || len(v.Unreturned(s)) > 0 {
+		return ""
+	}
+	return s.Terminal.Node
+}
+
+// WithScan returns the inputs of an experiment's spec, and those that it would get as Copies.
+func (v View) WithScan(e *Experiment, s *Spec) []Input {
+	if s.Terminal == nil || e.Copies != nil || len(s.Terminal.Directories) == 0 {
+		return s.Inputs
+	}
+	return slices.Concat(s.Inputs, v.Batch(e.Batch).Scan.Inputs)
+}
+
+// assignCopies gives an experiment the trees of its directories, unless it can do without them on
+// a machine. It returns the reason if there are none yet.
+func (t *tx) assignCopies(e *Experiment, node string) message.Message {
+	b := t.view().Batch(e.Batch)
+	s := t.view().Spec(e)
+	switch {
+	case len(s.Directories()) == 0 || e.Copies != nil || t.view().InPlaceOn(s) == node:
+	case len(b.Scan.Inputs) == 0:
+		return message.New("terminal.scanning", "node", t.nameOf(s.Terminal.Node))
+	default:
+		e.Copies = &Copies{Inputs: b.Scan.Inputs}
+	}
+	return message.Message{}
+}
+
+// dropLostCopies lets a retry read the current data if nothing has what the run began with.
+func (t *tx) dropLostCopies(e *Experiment) {
+	isLost := func(in Input) bool { return !t.view().Unavailable(in).IsZero() }
+	if e.Copies != nil && slices.ContainsFunc(e.Copies.Inputs, isLost) {
+		e.Copies = nil
+	}
+}
+
+// noteChanged makes the scans of a terminal's directories out of date.
+func (t *tx) noteChanged(changed *Terminal) {
+	for _, old := range slices.Collect(t.view().BatchesWithInputs()) {
+		if changed.shares(old.Spec.Terminal) {
+			b := *old
+			b.Scan.Changed = t.index
+			t.put(&b)
+		}
+	}
+}
+
+// noteWrittenInPlace calls noteChanged if an attempt has written to paths in its directories.
+func (t *tx) noteWrittenInPlace(a *Attempt, paths []string) {
+	e := t.view().Experiment(a.Experiment)
+	if terminal := t.view().Spec(e).Terminal; e.Copies == nil && slices.ContainsFunc(paths, terminal.Overlaps) {
+		t.noteChanged(terminal)
+	}
+}
+
+// WantScan asks the submitting machine to read the directories of a batch.
+type WantScan struct {
+	Batch uint64 `json:"batch"`
+}
+
+// Kind implements Command.
+func (*WantScan) Kind() string { return "want-scan" }
+
+func (c *WantScan) apply(t *tx) Result {
+	old := t.batches.get(c.Batch)
+	if old == nil || len(old.Spec.Directories()) == 0 {
+		return refuse(NotFound, message.New("state.experiment_not_found", "experiment", c.Batch))
+	}
+	b := *old
+	b.Scan.Wanted = true
+	t.put(&b)
+	return ok()
+}
+
+// How long the copies of a directory are kept for the next submission: those of its latest content,
+// and those of an earlier one, with which a new copy shares its unchanged files.
+const (
+	latestCached  = 14 * 24 * time.Hour
+	earlierCached = 24 * time.Hour
+)
+
+// ReportScan answers a WantScan.
+type ReportScan struct {
+	Batch uint64 `json:"batch"`
+	// Seen is the log index of the state when the scan began.
+	Seen uint64 `json:"seen"`
+	// Trees has a tree for each directory, unless there is a Problem.
+	Trees   []TreeInfo      `json:"trees,omitempty"`
+	Problem message.Message `json:"problem,omitzero"`
+}
+
+// Kind implements Command.
+func (*ReportScan) Kind() string { return "report-scan" }
+
+func (c *ReportScan) apply(t *tx) Result {
+	old := t.batches.get(c.Batch)
+	if old == nil || !old.Scan.Wanted || (c.Problem.IsZero() && len(c.Trees) != len(old.Spec.Directories())) {
+		return refuse(Conflict, message.New("state.tree_invalid"))
+	}
+	b := *old
+	b.Scan = Scan{Seen: c.Seen, Changed: old.Scan.Changed, Problem: t.stored(c.Problem), At: t.now}
+	var scanned []*Tree
+	for i, info := range c.Trees {
+		tree, refusal := t.register(info, b.Spec.Terminal.Node, info.Path)
+		if tree == nil {
+			return refusal
+		}
+		scanned = append(scanned, tree)
+		b.Scan.Inputs = append(b.Scan.Inputs, b.Spec.Directories()[i].input(tree.ID))
+	}
+	for _, tree := range scanned {
+		for _, other := range slices.Collect(t.view().Trees()) {
+			if other.Owner == tree.Owner && other.Lineage == tree.Lineage && other.CachedUntil.After(t.now.Add(earlierCached)) {
+				other = t.tree(other.ID)
+				other.CachedUntil = t.now.Add(earlierCached)
+				t.put(other)
+			}
+		}
+		tree.CachedUntil = t.now.Add(latestCached)
+		t.put(tree)
+	}
+	t.put(&b)
+	return ok()
+}
