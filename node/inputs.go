@@ -13,12 +13,13 @@ import (
 	"github.com/deveronica/cvlab/node/worker"
 )
 
-// openInputs opens the cache of datasets and environments. It needs the archive and n.peers.
+// openInputs opens the cache of datasets and environments. It needs the archive, n.code and n.peers.
 func (n *Node) openInputs() (err error) {
 	logger := n.o.Logger.With("component", "travel")
 	n.inputs, err = inputs.Open(inputs.Options{
 		DataDir: n.o.DataDir, Member: n.member, Peers: n.peers, Who: mesh.PeerID, Logger: logger,
 		Accounts: worker.NewAccountFinder(filepath.Join(n.o.DataDir, worker.RunsDir), logger), NodeUser: localtoken.Account(),
+		Runs: n.archive, Snapshot: n.code.Snapshot, RunsDir: filepath.Join(n.o.DataDir, worker.RunsDir),
 		NoExec: n.o.NoExec, Glibc: n.glibc,
 		Size: n.o.CacheSize, Rate: n.o.TransferRate, Budget: n.budget, DiskMeter: n.o.DiskMeter,
 	})

@@ -30,6 +30,9 @@ func LongLayerName(in fsm.Input) string {
 // exist, which snapshots describe instead. The job can forge it.
 const LayersFile = InputsFile + "-layers"
 
+// SourcesFile lists the shipped Python files that a run's programs have loaded, one on each line.
+const SourcesFile = InputsFile + "-sources"
+
 // MaxLayers limits the size of LayersFile. It suffices for millions of deletions.
 const MaxLayers = 256 << 20
 

@@ -81,3 +81,44 @@ func (e *entry) hasTargetOf(link string) bool {
 	target, err := os.Readlink(link)
 	return err == nil && target == e.target
 }
+
+// Compare calls visit for each entry of a tree, and reports whether dir still has it. It reads dir
+// with the permissions of the tree's owner, and only the files whose time has changed. visit must
+// not start goroutines.
+func (c *Cache) Compare(ctx context.Context, id ID, dir string, visit func(path string, isDir, isIntact bool)) error {
+	f, err := c.Manifest(id)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	entries, _, err := newDecoder(f)
+	if err != nil {
+		return err
+	}
+	info, _ := c.Info(id)
+	owner, err := c.accountOf(ctx, info.Owner)
+	if err != nil {
+		return err
+	}
+	buf := make([]byte, PieceSize)
+	return as(owner, func() error {
+		for e := new(entry); ctx.Err() == nil && entries.next(e); {
+			visit(e.path, e.typ == typeDir, e.isAt(ctx, join(dir, e.path), buf))
+		}
+		return cmp.Or(entries.err, ctx.Err())
+	})
+}
+
+// isAt reports whether a file has the entry's type and content. A scan may have rewritten a link,
+// or replaced it by its target.
+func (e *entry) isAt(ctx context.Context, file string, buf []byte) bool {
+	if e.typ == typeLink {
+		_, err := os.Readlink(file)
+		return err == nil
+	}
+	info, err := os.Stat(file)
+	if err != nil || !e.isFile() {
+		return err == nil && info.IsDir()
+	}
+	return info.Mode().IsRegular() && info.Size() == e.size && (info.ModTime().UnixNano() == e.mtime || e.hasContentOf(ctx, file, buf))
+}

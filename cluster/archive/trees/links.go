@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/fsm/lib/subpath"
 )
 
@@ -65,6 +66,8 @@ func (w *walker) link(in place, name, path string, st *unix.Stat_t) error {
 			return w.failed(path, err)
 		}
 		return keep(target, "")
+	case w.header.isDirectory() && wanted && !inside && localdata.Shared(to.path):
+		return keep(to.path, ExternalLink)
 	case environment && isSystemPath(to.path):
 		if in.followed {
 			text = to.path

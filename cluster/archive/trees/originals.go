@@ -23,7 +23,12 @@ type origin struct {
 // versions that it does not contain. If only disposable files have changed, Scan returns the
 // existing tree. It reads only the files that changed since the last scan. progress may be nil.
 func (c *Cache) Scan(ctx context.Context, dir string, h Header, progress func(Progress)) (Result, error) {
-	s := &scanner{cache: c, dir: filepath.Clean(dir), header: h.normalized(), quiet: true, progress: progress}
+	return c.ScanBefore(ctx, dir, h, time.Time{}, progress)
+}
+
+// ScanBefore is like Scan, but leaves out what was created after a time, unless that is zero.
+func (c *Cache) ScanBefore(ctx context.Context, dir string, h Header, before time.Time, progress func(Progress)) (Result, error) {
+	s := &scanner{cache: c, dir: filepath.Clean(dir), header: h.normalized(), quiet: true, before: before, progress: progress}
 	found, err := s.run(ctx)
 	if err != nil {
 		return Result{}, err

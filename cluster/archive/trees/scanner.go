@@ -38,6 +38,7 @@ type scanner struct {
 	header   Header
 	quiet    bool           // hash at low priority
 	progress func(Progress) // may be nil
+	before   time.Time      // as in ScanBefore
 	// With one of these, the scan is a check, and fails with ErrChanged at the first difference.
 	expect  *decoder // an environment's manifest
 	version *version // a dataset's
@@ -101,7 +102,7 @@ func (s *scanner) run(ctx context.Context) (_ *scanned, err error) {
 		return nil, err
 	}
 	defer discard(stamps)
-	w := &walker{header: &s.header, dir: s.dir, version: s.version, trust: s.trust, mounts: mountPoints()}
+	w := &walker{header: &s.header, dir: s.dir, version: s.version, trust: s.trust, before: s.before, mounts: mountPoints()}
 	if w.guard, err = s.cache.newGuard(); err != nil {
 		return nil, err
 	}

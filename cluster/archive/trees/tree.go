@@ -67,6 +67,10 @@ func (h *Header) includedIn(dir string) []string {
 	return slices.Compact(names)
 }
 
+// isDirectory reports whether the tree is a directory of unregistered data, whose lineage is its
+// path. Its included paths need not exist.
+func (h *Header) isDirectory() bool { return h.Kind == Dataset && strings.HasPrefix(h.Lineage, "/") }
+
 // normalized returns h with sorted paths, so that their order does not affect the ID.
 func (h Header) normalized() Header {
 	h.Include = slices.Compact(slices.Sorted(slices.Values(h.Include)))

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"iter"
 	"slices"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -41,6 +42,7 @@ type walker struct {
 	trust   *trust             // nil unless the source is known to be the manifest's
 	mounts  map[[2]string]bool // mount points, by directory and name
 	version *version           // if set, only its entries are visited
+	before  time.Time          // as in ScanBefore
 	emit    func(found) error
 
 	ancestors    []fileID
@@ -134,9 +136,9 @@ func (w *walker) omit(path string, why Reason) {
 func (w *walker) failed(path string, err error) error { return readError(join(w.dir, path), err) }
 
 // names returns the names to visit in a directory. One that only leads to included paths is not
-// listed.
+// listed, unless the view of an original must hide its other entries.
 func (w *walker) names(in place) (iter.Seq[string], error) {
-	if !w.header.selects(in.path) {
+	if !w.header.selects(in.path) && !w.header.isDirectory() {
 		return slices.Values(w.header.includedIn(in.path)), nil
 	}
 	fd, err := openAt(in.fd, ".", listFlags, 0)
@@ -195,6 +197,9 @@ func (w *walker) visit(in place, name, path string) error {
 	if _, excluded := slices.BinarySearch(w.header.Exclude, path); excluded && len(w.header.includedIn(path)) == 0 {
 		return nil
 	}
+	if w.header.isDirectory() && !w.header.selects(path) && len(w.header.includedIn(path)) == 0 {
+		return nil
+	}
 	if len(path) > maxPath || len(name) > maxName {
 		return w.failed(path, unix.ENAMETOOLONG)
 	}
@@ -212,6 +217,8 @@ func (w *walker) visit(in place, name, path string) error {
 		return w.failed(path, err)
 	}
 	switch {
+	case w.isTooNew(in, name, &st):
+		return nil
 	case isRegular(&st) && (in.detached || w.mounts[[2]string{in.real, name}]):
 		return w.file(in, name, path, join(in.real, name), &st)
 	case isRegular(&st):
@@ -236,6 +243,16 @@ func (w *walker) visit(in place, name, path string) error {
 	}
 	mountPoint := st.Dev != in.id.dev || w.mounts[[2]string{in.real, name}]
 	return w.directory(place{fd, idOf(&st), path, join(in.real, name), in.followed, in.detached}, &st, mountPoint)
+}
+
+// isTooNew reports whether an entry was created after w.before.
+func (w *walker) isTooNew(in place, name string, st *unix.Stat_t) bool {
+	if w.before.IsZero() || st.Ctim.Nano() < w.before.UnixNano() {
+		return false
+	}
+	var x unix.Statx_t
+	err := unix.Statx(in.fd, name, unix.AT_SYMLINK_NOFOLLOW, unix.STATX_BTIME, &x)
+	return err == nil && x.Mask&unix.STATX_BTIME != 0 && time.Unix(x.Btime.Sec, int64(x.Btime.Nsec)).After(w.before)
 }
 
 // directory adds a directory and its content. It is separate if an overlay of its parent would not

@@ -130,8 +130,14 @@ func (o *Originals) mayAdopt(ctx context.Context, id trees.ID, t *fsm.Tree, dir 
 		if marked = localdata.HasMark(dir, t.Mark); marked || o.isSource(t, dir) {
 			return nil
 		}
-		for _, name := range append([]string{dir}, info.Include...) { // an environment is rooted at /
-			if err := x.check(ctx, filepath.Join("/", name)); err != nil {
+		root := "/"
+		names := append([]string{dir}, info.Include...)
+		if t.IsDirectory() && len(info.Include) > 0 { // the rest may be a whole home
+			root = dir
+			names = info.Include
+		}
+		for _, name := range names {
+			if err := x.check(ctx, filepath.Join(root, name)); err != nil {
 				return err
 			}
 		}

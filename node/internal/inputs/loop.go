@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -64,7 +65,7 @@ type needs struct {
 func needsOf(v fsm.View) needs {
 	n := needs{trees: map[string]uint64{}, directories: map[sched.Directory]uint64{}}
 	for b := range v.BatchesWithInputs() {
-		for _, in := range b.Spec.Inputs {
+		for _, in := range slices.Concat(b.Spec.Inputs, b.Scan.Inputs) {
 			n.trees[in.Tree] = b.ID
 		}
 		for _, dir := range b.Spec.LocalData {

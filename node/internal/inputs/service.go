@@ -21,6 +21,8 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/diskbudget"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/internal/peer"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/runaccess"
 )
 
 // Options configures a Service.
@@ -32,6 +34,11 @@ type Options struct {
 	Who func(net.Conn) string
 	// Accounts returns the account of a user's runs on this machine, or nil for the node's own.
 	Accounts func(ctx context.Context, user string, as *fsm.RunAs) (*account.Person, error)
+	// Runs has the files of runs, and Snapshot returns the list of shipped code.
+	Runs     runaccess.Source
+	Snapshot func(ctx context.Context, digest string) (*api.CodeSnapshot, error)
+	// RunsDir holds the directories of this machine's attempts.
+	RunsDir string
 	// NodeUser is the user who runs the node.
 	NodeUser string
 	// NoExec is set if the machine runs no experiments.
@@ -112,6 +119,7 @@ func (s *Service) Run(ctx context.Context, l net.Listener) error {
 	g.Go(func() error { return s.loop.follow(ctx) })
 	g.Go(func() error { return s.Space.tend(ctx) })
 	g.Go(func() error { return s.Outages.Run(ctx) })
+	g.Go(func() error { return (&terminals{Scans: s.Scans, ended: newSignal()}).follow(ctx) })
 	g.Go(func() error { return s.Views.follow(ctx) })
 	return g.Wait()
 }

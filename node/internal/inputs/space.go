@@ -265,10 +265,11 @@ func awaitedOn(v fsm.View, node string) map[string]bool {
 			h := v.Tree(in.Tree).Holder(node)
 			return !in.Optional && (h == nil || h.State == fsm.HolderFailed)
 		}
-		if len(spec.Inputs) == 0 || !admits(v, n, spec) || slices.ContainsFunc(spec.Inputs, absent) {
+		inputs := v.WithScan(e, spec)
+		if len(inputs) == 0 || !admits(v, n, spec) || slices.ContainsFunc(inputs, absent) {
 			continue
 		}
-		for _, in := range spec.Inputs {
+		for _, in := range inputs {
 			awaited[in.Tree] = true
 		}
 	}

@@ -86,7 +86,7 @@ func (w *Views) follow(ctx context.Context) error {
 func (w *Views) needed(v fsm.View) map[viewer]demand {
 	isOriginal := map[string]bool{} // by tree
 	for t, h := range v.TreesOn(w.self) {
-		if h.State == fsm.HolderComplete && sched.NeedsPreparing(t) && v.TreeUsers(t.ID) > 0 {
+		if h.State == fsm.HolderComplete && sched.NeedsPreparing(t) && (v.TreeUsers(t.ID) > 0 || t.IsDirectory()) {
 			isOriginal[t.ID] = h.Original
 		}
 	}
@@ -98,12 +98,15 @@ func (w *Views) needed(v fsm.View) map[viewer]demand {
 	// A run that returns to the queue must not lose its turn to the wait for a report.
 	for _, status := range []fsm.Status{fsm.Pending, fsm.Running} {
 		for e := range v.ByStatus(status) {
-			if e.Data == nil && seen[e.Batch] {
+			isTypical := e.Data == nil && e.Copies == nil
+			if isTypical && seen[e.Batch] {
 				continue
 			}
-			seen[e.Batch] = seen[e.Batch] || e.Data == nil
-			for _, in := range v.Spec(e).Inputs {
-				if original, held := isOriginal[in.Tree]; held {
+			seen[e.Batch] = seen[e.Batch] || isTypical
+			s := v.Spec(e)
+			for _, in := range v.WithScan(e, s) {
+				isUnused := in.IsCopy() && e.Copies == nil && v.InPlaceOn(s) == w.self
+				if original, held := isOriginal[in.Tree]; held && !isUnused {
 					who := viewer{v.Batch(e.Batch).User, in.Tree}
 					needed[who] = demand{max(needed[who].batch, e.Batch), original}
 				}

@@ -173,6 +173,9 @@ func (l *Leader) commands(in sched.Input, p sched.Plan) (list []fsm.Command, hel
 	for _, c := range p.Unwanted {
 		list = append(list, &fsm.DropTree{Tree: c.Tree, Node: c.Node, Reason: fsm.DropUnwanted})
 	}
+	for _, c := range p.Scans {
+		list = append(list, &c)
+	}
 	for _, c := range p.Stages {
 		list = append(list, &c)
 	}
