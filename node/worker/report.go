@@ -31,7 +31,7 @@ type reporter struct {
 func (rp *reporter) commitFinish(ctx context.Context, token fsm.Token, o outcome.Outcome) (uint64, error) {
 	rp.logger.InfoContext(ctx, "ended", "token", token.String(), "class", o.Class, "message", o.Message)
 	reached(rp.at, StepReporting)
-	finish := &fsm.Finish{Token: token, Node: rp.replica.ID(), Class: o.Class, ExitCode: o.Code, Message: o.Message, Ran: o.Ran, Results: rp.results(ctx, token, o), Lacks: o.Lacks, Refused: o.Refused, Fault: o.Fault, Mismatch: o.Mismatch, Usage: o.Usage, Follows: o.Follows, Missing: o.Missing}
+	finish := &fsm.Finish{Token: token, Node: rp.replica.ID(), Class: o.Class, ExitCode: o.Code, Message: o.Message, Ran: o.Ran, Results: rp.results(ctx, token, o), Lacks: o.Lacks, Refused: o.Refused, Fault: o.Fault, Mismatch: o.Mismatch, Usage: o.Usage, Follows: o.Follows, Missing: o.Missing, Written: o.Written}
 	if rp.gpuLoad != nil {
 		finish.Load = rp.gpuLoad(token)
 	}

@@ -21,8 +21,12 @@ const (
 )
 
 // Holds reports whether dir is a readable directory with a data file in or below it. Empty
-// directories, such as old mount points, and the placeholders of a checkout are not data.
+// directories, such as old mount points, and the placeholders of a checkout are not data. A
+// file holds data itself.
 func Holds(dir string) bool {
+	if info, err := os.Stat(dir); err == nil && info.Mode().IsRegular() {
+		return true
+	}
 	pending := []string{dir}
 	for opened := 0; len(pending) > 0; opened++ {
 		if opened == maxDirs {

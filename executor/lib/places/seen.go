@@ -36,7 +36,7 @@ func IsBytecode(path string) bool { return strings.Contains("/"+path+"/", "/__py
 // they rebuild offline. Downloads are not among them.
 var housekeeping = []string{
 	"/.cache/wandb/logs/", "/.cache/matplotlib/", "/.cache/fontconfig/", "/.config/Ultralytics/",
-	"/.keras/keras.json/", "/.nv/ComputeCache/", "/.triton/cache/",
+	"/.keras/keras.json/", "/.nv/ComputeCache/", "/.triton/cache/", "/data/.downloads/",
 }
 
 // IsHousekeeping reports whether a path is a by-product that nobody needs to rescue, such as

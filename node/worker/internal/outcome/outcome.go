@@ -35,9 +35,10 @@ type Outcome struct {
 	Follows bool          // as fsm.Finish.Follows
 	Refused bool          // as fsm.Finish.Refused
 	Usage   *fsm.ResourceUsage
-	// Mismatch and Missing are as in fsm.Finish.
+	// Mismatch, Missing and Written are as in fsm.Finish.
 	Mismatch fsm.Mismatch
 	Missing  string
+	Written  []fsm.Written
 }
 
 // gpuOOM matches what PyTorch, JAX, CUDA and ROCm print when a card's memory is full.

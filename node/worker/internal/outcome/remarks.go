@@ -15,6 +15,7 @@ type Remarks struct {
 	ReadOnly []message.Message `json:"read_only,omitempty"`
 	// Changes says what became of the files that the job wrote into its datasets.
 	Changes []message.Message `json:"changes,omitempty"`
+	Written []fsm.Written     `json:"written,omitempty"`
 }
 
 // failedWrite is broad, because each library has its own words, and a match only adds advice.
@@ -24,6 +25,7 @@ var failedWrite = sync.OnceValue(func() *regexp.Regexp {
 
 // WithRemarks adds the remarks that apply to an outcome. tail is the end of the output.
 func (o Outcome) WithRemarks(r Remarks, tail []byte) Outcome {
+	o.Written = r.Written
 	advice := r.Changes
 	if o.Class == fsm.ClassUserError && failedWrite().Match(tail) {
 		advice = slices.Concat(r.ReadOnly, advice)

@@ -23,18 +23,20 @@ import (
 
 // hooks returns the hooks of one attempt, in the order in which each phase calls them.
 func (p *Preparer) hooks(resumer *resume.Hook) []hook.Hook {
+	predecessors := &outputs.Predecessors{Node: p.Node, Source: p.cfg.Earlier}
 	return []hook.Hook{
 		p.accounts,
 		p.scratch,
 		p.code,
 		&likeHook{Preparer: p},
 		&code.EarlierHook{Node: p.Node, Source: p.cfg.Earlier, Code: p.cfg.Code},
+		predecessors,
 		resumer,
 		&datasets.Hook{Node: p.Node, Code: p.code, Layers: p.layers},
 		p.script,
 		p.environments,
 		p.shells,
-		&outputs.Hook{Node: p.Node},
+		&outputs.Hook{Node: p.Node, Predecessors: predecessors},
 		pathHook{p.Node},
 		p.containers,
 	}

@@ -142,7 +142,7 @@ func (c *Hook) bringCode(ctx context.Context, o hook.Request, res *hook.Result) 
 		borrower = o.Experiment.User
 	}
 	err := o.WhileWanted(ctx, c.Replica, func(ctx context.Context) error {
-		return c.checkOut(ctx, digest, into, c.reachAs(job.Account), borrower)
+		return c.checkOut(ctx, digest, into, c.reachFor(o, res), borrower)
 	})
 	if err != nil {
 		return errors.Join(err, os.RemoveAll(into))

@@ -12,11 +12,13 @@ import (
 	"os/exec"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 
-	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/lib/codepath"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/fsm/spec/pathref"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 )
@@ -126,15 +128,24 @@ func linkBeside(at, to string, reach reach) error {
 // reach maps a symlink's target to its location on this machine.
 type reach func(to string) (string, error)
 
-// reachAs returns the reach for an account; nil means the node's account. A missing data directory
-// is created once for all runs of the account, so that they share their downloads.
-func (c *Hook) reachAs(as *account.Account) reach {
+// reachFor returns the reach of a run. A data directory that is not the submitter's is replaced by
+// one that only the account's runs with the same code share, since other code could find a stale
+// cache there.
+func (c *Hook) reachFor(o hook.Request, res *hook.Result) reach {
+	as := o.Job.Account
+	terminal := o.Spec.Terminal
+	isElsewhere := terminal != nil && terminal.Node != "" && terminal.Node != c.Replica.ID()
 	return func(to string) (string, error) {
-		there := as.Try(func() error { _, err := os.Stat(to); return err }) == nil
-		if there || !path.IsAbs(to) || !codepath.IsDataName(path.Base(to)) {
+		if !path.IsAbs(to) || !codepath.IsDataName(path.Base(to)) || terminal.Overlaps(to) {
 			return to, nil
 		}
-		sum := sha256.Sum256([]byte(to))
+		isRequested := slices.ContainsFunc(o.Spec.LocalData, func(dir string) bool { return subpath.Within(dir, to) || subpath.Within(to, dir) })
+		there := as.Try(func() error { _, err := os.Stat(to); return err }) == nil
+		if there && (!isElsewhere || isRequested || localdata.Shared(to)) {
+			return to, nil
+		}
+		res.Set(hook.DownloadsVariable, c.Dirs.DownloadsFor(as))
+		sum := sha256.Sum256([]byte(to + o.Spec.Code))
 		return c.Dirs.DataFor(as, filepath.Join(c.Dirs.DataDir(), path.Base(to)+"-"+hex.EncodeToString(sum[:4])))
 	}
 }

@@ -106,7 +106,11 @@ func (v *provision) provide(ctx context.Context) error {
 		if in.Kind != fsm.TreeDataset || o.Trees[in.Tree] == nil {
 			continue
 		}
-		d, err := v.open(ctx, in, all)
+		open := v.open
+		if in.IsCopy() {
+			open = v.placeCopy
+		}
+		d, err := open(ctx, in, all)
 		if err != nil {
 			return cmp.Or(context.Cause(ctx), err)
 		}
@@ -114,6 +118,10 @@ func (v *provision) provide(ctx context.Context) error {
 	}
 	v.Declare(places.Machine, o.Spec.LocalData...)
 	v.declare(all)
+	all = slices.DeleteFunc(all, func(d *dataset) bool { return d.IsCopy() })
+	if err := v.useInPlace(); err != nil {
+		return err
+	}
 	if len(all) == 0 {
 		return nil
 	}

@@ -142,7 +142,7 @@ func (v *provision) originalPath(ctx context.Context, d *dataset) (target string
 		return in.Kind == fsm.TreeDataset && path.IsAbs(in.Path) && overlaps(in.Path) && isOtherData
 	}
 	switch {
-	case slices.ContainsFunc(v.o.Spec.LocalData, overlaps), slices.ContainsFunc(v.o.Spec.Inputs, claims),
+	case slices.ContainsFunc(v.o.Spec.LocalData, overlaps), v.o.Spec.Terminal.Overlaps(target), slices.ContainsFunc(v.o.Spec.Inputs, claims),
 		slices.ContainsFunc(v.Mounts, func(m executor.Mount) bool { return m.Target == target }):
 	case taken:
 		if !overlaps(d.Path) {

@@ -1,6 +1,7 @@
 package datasets
 
 import (
+	"path"
 	"path/filepath"
 	"slices"
 
@@ -17,7 +18,12 @@ func Places(s *fsm.Spec) (list []places.Place) {
 			continue
 		}
 		p := places.Place{Kind: places.Dataset, Layer: filepath.Join(hookName, in.Tree), Name: in.Dataset.Name, Dataset: in.Dataset.String(), Tree: in.Tree}
-		if names[p.Name] {
+		if in.IsCopy() {
+			p.Dataset = ""
+			for p.Name = path.Base(in.Path); names[p.Name]; {
+				p.Name += "+"
+			}
+		} else if names[p.Name] {
 			p.Name = runs.LongLayerName(in)
 		}
 		if in.Hub != "" { // signing in to a hub stores the user's token in its cache

@@ -24,7 +24,7 @@ import (
 // They run with the permissions of the job's account.
 
 // viewsDir, in an account's directory for downloads, holds directories that combine datasets with
-// other files. Runs share them, and what a run adds to one is kept for the next.
+// other files. Runs with the same code share them, and what they add.
 const viewsDir = ".views"
 
 // point is a dataset and its path below some directory.
@@ -126,7 +126,7 @@ func (v *provision) placeBehind(link, dir string, points []point) error {
 		}
 		return nil
 	}
-	key := []string{dir}
+	key := []string{v.o.Spec.Code, dir}
 	for _, pt := range points {
 		key = append(key, pt.below)
 		if !pt.mounted() {
@@ -143,12 +143,8 @@ func (v *provision) placeBehind(link, dir string, points []point) error {
 
 // viewFor returns the path of the view that key identifies.
 func (v *provision) viewFor(name string, key []string) string {
-	base := v.h.Dirs.DataDir()
-	if as := v.o.Job.Account; as != nil {
-		base = filepath.Join(v.h.Dirs.OwnDir(as.UID), "data")
-	}
 	sum := sha256.Sum256([]byte(strings.Join(key, "\x00")))
-	return filepath.Join(layout.RealPath(base), viewsDir, message.Clip(name, 40)+"-"+hex.EncodeToString(sum[:8]))
+	return filepath.Join(v.h.Dirs.CacheFor(v.o.Job.Account), viewsDir, message.Clip(name, 40)+"-"+hex.EncodeToString(sum[:8]))
 }
 
 // fillView makes view show the datasets, and the other entries of dir as links.

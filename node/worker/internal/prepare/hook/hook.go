@@ -27,6 +27,10 @@ import (
 	"github.com/deveronica/cvlab/node/worker/internal/replica"
 )
 
+// DownloadsVariable names the directory in which the Python hooks keep downloads. It is set for a
+// job whose data directory does not outlive its run or its code.
+const DownloadsVariable = "CVLAB_DOWNLOADS"
+
 // Hook prepares one aspect of a run.
 type Hook interface {
 	// Name names the hook's state directory.

@@ -83,6 +83,19 @@ func (l *Layout) OwnDir(uid uint32) string {
 // DataDir returns the directory for downloads that all runs share.
 func (l *Layout) DataDir() string { return filepath.Join(filepath.Dir(l.runs), "data") }
 
+// CacheFor returns the directory in which an account's runs keep what they share on this machine.
+func (l *Layout) CacheFor(a *account.Account) string {
+	if a == nil {
+		return RealPath(l.DataDir())
+	}
+	return RealPath(filepath.Join(l.OwnDir(a.UID), "data"))
+}
+
+// DownloadsFor returns the value of hook.DownloadsVariable for an account.
+func (l *Layout) DownloadsFor(a *account.Account) string {
+	return filepath.Join(l.CacheFor(a), ".downloads")
+}
+
 // SharedDirs returns DataDir, and each user's directories for downloads and home, if they exist.
 func (l *Layout) SharedDirs() []string {
 	dirs := []string{l.DataDir()}

@@ -14,11 +14,17 @@ import (
 	"github.com/deveronica/cvlab/node/worker/internal/outcome"
 )
 
-// announce says that a dataset's original was not changed, and how to change it. written and
-// removed are results of exampleOf.
-func (h *Hook) announce(a *fsm.Attempt, p places.Place, written, removed string) error {
-	if a == nil || written+removed == "" {
+// announce records that a layer has changes. It says that a dataset's original lacks them, and how
+// to change it. written and removed are results of exampleOf.
+func (h *Hook) announce(a *fsm.Attempt, p places.Place, files int, written, removed string) error {
+	if a == nil || (files == 0 && removed == "") {
 		return nil
+	}
+	err := h.Remark(a, func(r *outcome.Remarks) {
+		r.Written = append(r.Written, fsm.Written{Tree: p.Tree, Kept: p.Kept, Files: files, Removed: removed != ""})
+	})
+	if err != nil || p.Dataset == "" { // the files of a copy are put back
+		return err
 	}
 	v := h.Replica.View()
 	original := p.Path
@@ -48,6 +54,12 @@ func exampleOf(entries []entry, matches func(entry) bool) string {
 		}
 	}
 	return ""
+}
+
+// isSupplied reports whether a file is a predecessor's, which the job has not changed.
+func (e entry) isSupplied() bool {
+	info, err := os.Lstat(e.file())
+	return err == nil && info.ModTime().Equal(fsm.CodeTime())
 }
 
 func (e entry) hasContent() bool {

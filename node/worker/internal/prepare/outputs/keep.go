@@ -93,7 +93,7 @@ func (h *Hook) keep(ctx context.Context, e hook.Ended, p places.Place, parts []p
 		if isResult || (entry.isDir && p.Kind == places.Dataset) {
 			used[entry.part.Path] = true
 		}
-		if isResult {
+		if isResult && !entry.isSupplied() {
 			results = append(results, entry)
 		}
 		if !isResult && !entry.isDir {
@@ -112,7 +112,7 @@ func (h *Hook) keep(ctx context.Context, e hook.Ended, p places.Place, parts []p
 	if err != nil || p.Kind != places.Dataset {
 		return err
 	}
-	return h.announce(e.Attempt, p, written, h.exampleOfRemoved(ctx, p, entries, layer))
+	return h.announce(e.Attempt, p, len(results), written, h.exampleOfRemoved(ctx, p, entries, layer))
 }
 
 // moveOut renames a part as a whole, so that the archive need not read its files again.

@@ -25,8 +25,10 @@ import (
 // Hook prepares one attempt. It must follow the hooks that declare places.
 type Hook struct {
 	*hook.Node
-	record places.Record
-	layers runs.Layers // of earlier attempts
+	// Predecessors may be nil.
+	Predecessors *Predecessors
+	record       places.Record
+	layers       runs.Layers // of earlier attempts
 }
 
 var temporary = places.Place{Kind: places.Temporary, Path: "/tmp"}
@@ -46,6 +48,7 @@ func (h *Hook) Prestart(_ context.Context, o hook.Request) (res hook.Result, _ e
 	if len(h.layers) == 0 {
 		h.layers = inferLayers(h.record.Places, o.Place.Real, o.Attempt.Number)
 	}
+	h.Predecessors.addTo(h.layers)
 	assign(h.record.Places, h.layers, o.Place.Real, o.Attempt.Number)
 	for _, p := range h.record.Places {
 		inherited := filepath.Join(o.Place.Real, p.Kept)

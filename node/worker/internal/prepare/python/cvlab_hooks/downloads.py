@@ -3,13 +3,18 @@
 torchvision checks whether a dataset exists, writes the archive under its final name, and extracts
 it over any existing files. If several processes do so concurrently, some read a partial file. With
 this module, the others wait and then find the complete dataset. A single process is unaffected.
+
+A run whose directory is private takes the downloaded files from CVLAB_DOWNLOADS instead.
 """
 
 import contextlib
 import fcntl
 import functools
+import hashlib
 import inspect
 import os
+import shutil
+import sys
 import tarfile
 import threading
 import zipfile
@@ -29,6 +34,12 @@ def take_turns(datasets: Any) -> None:
         return
     datasets.cvlab_takes_turns = True
     datasets.utils.extract_archive = once(datasets.utils.extract_archive)
+    cache = os.environ.get("CVLAB_DOWNLOADS")
+    if cache:
+        plain = datasets.utils.download_url
+        for name, module in list(sys.modules.items()):  # each has imported the function
+            if name.startswith(datasets.__name__) and vars(module).get("download_url") is plain:
+                vars(module)["download_url"] = through_cache(plain, cache)
     public: "list[Any]" = [kind for kind in vars(datasets).values() if isinstance(kind, type)]
     for kind in {base for child in public for base in child.__mro__ if base.__module__.startswith(datasets.__name__)}:
         for name in METHODS:
@@ -37,6 +48,32 @@ def take_turns(datasets: Any) -> None:
     for kind in public:
         if not any(hasattr(kind, name) for name in METHODS) and "download" in inspect.signature(kind.__init__).parameters:
             kind.__init__ = making_in_turn(kind.__init__)
+
+
+def through_cache(plain: Callable[..., Any], cache: str) -> Callable[..., Any]:
+    """Wrap download_url so that a machine fetches each file once."""
+
+    @functools.wraps(plain)
+    def download(url: str, root: Any, filename: Any = None, md5: Any = None, *args: Any, **kwargs: Any) -> Any:
+        target = os.path.join(os.path.expanduser(root), filename or os.path.basename(url))
+        kept = os.path.join(cache, hashlib.sha256(f"{url} {md5}".encode()).hexdigest()[:32])
+        place = None if os.path.exists(target) else lock(kept)
+        if place is None:
+            return plain(url, root, filename, md5, *args, **kwargs)
+        file = os.path.join(kept, "file")
+        try:
+            if not os.path.exists(file):
+                with contextlib.suppress(FileNotFoundError):
+                    os.remove(file + ".part")  # it would pass for complete without a checksum
+                plain(url, kept, "file.part", md5, *args, **kwargs)
+                os.rename(file + ".part", file)
+        finally:
+            os.close(place)
+        os.makedirs(os.path.dirname(target) or ".", exist_ok=True)
+        shutil.copyfile(file, target)
+        return None
+
+    return download
 
 
 def method_in_turn(plain: Callable[..., Any]) -> Callable[..., Any]:

@@ -81,6 +81,19 @@ def final_sizes() -> "dict[str, int]":
     return {file: size for file, size in sizes.items() if is_complete and size != streams.UNKNOWN}
 
 
+def record_sources() -> None:
+    """List the loaded files of the shipped code in runs.SourcesFile."""
+    root = os.environ.get("CVLAB_CODE_ROOT")
+    if not root:
+        return
+    modules = [module for module in list(sys.modules.values()) if type(module) is type(sys)]
+    files = [process.startup_argv[0], *(vars(module).get("__file__") for module in modules)]
+    paths = {os.path.abspath(file) for file in files if isinstance(file, str)}
+    names = [path[len(root) + 1 :] + "\n" for path in paths if path.startswith(root + "/")]
+    with open(process.beside_facts("-sources"), "ab") as listing:
+        listing.write(os.fsencode("".join(names)))
+
+
 def end(outcome: "Callable[[], tuple[int, str]]") -> None:
     if record.own.partition("-")[0] != str(os.getpid()):  # a fork
         return
@@ -89,6 +102,7 @@ def end(outcome: "Callable[[], tuple[int, str]]") -> None:
         record.add(ended=time.time(), code=code, error=error)
         record.leave(PROGRAMS, record.own)
         record.add(sizes=final_sizes())
+        record_sources()
         if code:
             from . import probes
 

@@ -1,0 +1,83 @@
+package datasets
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/deveronica/cvlab/executor/lib/places"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
+)
+
+// The functions in this file provide the unregistered data of the submitting machine.
+
+// useInPlace prepares the directories themselves, for a run that has no copies of them.
+func (v *provision) useInPlace() error {
+	if v.o.Experiment.Copies != nil {
+		return nil
+	}
+	return v.o.Job.Account.Try(func() error {
+		for _, d := range v.o.Spec.Directories() {
+			v.Declare(places.Machine, d.Path)
+			if !d.File {
+				_ = os.MkdirAll(d.Path, 0o755) // the program reports what it misses
+			}
+		}
+		return nil
+	})
+}
+
+// placeCopy provides a copy at the path of its directory, over whatever this machine has there.
+// Without a layer, the run cannot start here: it could not write as it does in a terminal.
+func (v *provision) placeCopy(ctx context.Context, in fsm.Input, _ []*dataset) (_ *dataset, err error) {
+	lease := v.o.Trees[in.Tree]
+	d := &dataset{Input: in, tree: &tree{lease: lease, root: lease.Dir}}
+	if d.layer, err = v.h.Layers.OverTree(ctx, v.o, in.Tree, lease); err != nil {
+		return nil, d.notHere(err)
+	}
+	v.Mounts = append(v.Mounts, d.layer.Mounts...)
+	v.Set(hook.DownloadsVariable, v.h.Dirs.DownloadsFor(v.o.Job.Account))
+	target := in.Path
+	isLinked := false
+	err = v.o.Job.Account.Try(func() error {
+		if !v.o.InContainer() {
+			isLinked = in.Sub != "" && v.linkFile(d)
+			target = layout.RealPath(in.Path)
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	mounts := d.mounts(filepath.Join(d.root, in.Sub), target)
+	d.anchor = target
+	if in.Sub != "" {
+		d.anchor = filepath.Dir(target)
+	}
+	if isLinked {
+		mounts = d.mounts(d.root, d.anchor)
+	}
+	if in.Sub == "" { // the trial has only directories
+		if err := v.try(ctx, d, mounts); err != nil {
+			return nil, d.notHere(err)
+		}
+	}
+	v.Mounts = append(v.Mounts, mounts...)
+	return d, nil
+}
+
+// linkFile reports whether the path of a single file is a link into a view, which it creates if
+// nothing is there. Outside runs the link leads nowhere, whereas a mount point would stay behind as
+// an empty file that passes for the real one.
+func (v *provision) linkFile(d *dataset) bool {
+	to := filepath.Join(v.viewFor("file", []string{d.Path}), d.Sub)
+	if _, err := os.Lstat(d.Path); errors.Is(err, fs.ErrNotExist) && os.MkdirAll(filepath.Dir(d.Path), 0o755) == nil {
+		_ = os.Symlink(to, d.Path) // another run may have been faster
+	}
+	found, _ := os.Readlink(d.Path)
+	return found == to
+}
