@@ -24,18 +24,20 @@ type ConditionType string
 
 // Values of ConditionType.
 const (
-	ConditionDiagnosis   ConditionType = "diagnosis"   // the cause of a failure or a hang is known
-	ConditionUnreachable ConditionType = "unreachable" // its machine has stopped reporting
-	ConditionFrozen      ConditionType = "frozen"      // its machine reports that it has frozen it
-	ConditionSharedGPU   ConditionType = "shared_gpu"  // a GPU is used by a process that does not hold it
-	ConditionRequeued    ConditionType = "requeued"    // it is pending again, and not paused
-	ConditionPausing     ConditionType = "pausing"     // see Experiment.Pausing
-	ConditionWarning     ConditionType = "warning"     // a command failed, or a training did not finish
-	ConditionOutage      ConditionType = "outage"      // its newest attempt, or the one before, was lost with its machine
-	ConditionRestart     ConditionType = "restart"     // its Restart is doubtful
-	ConditionStalled     ConditionType = "stalled"     // see Stall
-	ConditionSlow        ConditionType = "slow"        // see Slowdown
-	ConditionLoaderWait  ConditionType = "loader_wait" // see LoaderWait
+	ConditionDiagnosis   ConditionType = "diagnosis"    // the cause of a failure or a hang is known
+	ConditionUnreachable ConditionType = "unreachable"  // its machine has stopped reporting
+	ConditionFrozen      ConditionType = "frozen"       // its machine reports that it has frozen it
+	ConditionSharedGPU   ConditionType = "shared_gpu"   // a GPU is used by a process that does not hold it
+	ConditionRequeued    ConditionType = "requeued"     // it is pending again, and not paused
+	ConditionPausing     ConditionType = "pausing"      // see Experiment.Pausing
+	ConditionWarning     ConditionType = "warning"      // a command failed, or a training did not finish
+	ConditionOutage      ConditionType = "outage"       // its newest attempt, or the one before, was lost with its machine
+	ConditionRestart     ConditionType = "restart"      // its Restart is doubtful
+	ConditionPuttingBack ConditionType = "putting_back" // what it wrote into unregistered data is on its way to the submitter's directory
+	ConditionNotPutBack  ConditionType = "not_put_back" // the submitter's directory lacks some of that
+	ConditionStalled     ConditionType = "stalled"      // see Stall
+	ConditionSlow        ConditionType = "slow"         // see Slowdown
+	ConditionLoaderWait  ConditionType = "loader_wait"  // see LoaderWait
 )
 
 // Severity says how urgently a condition needs attention.

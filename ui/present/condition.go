@@ -23,13 +23,14 @@ type facts struct {
 	id                uint64
 	paused, pausing   *api.Pause
 	requeued, warning message.Message
-	outage            api.Condition
+	outage, putBack   api.Condition
 	restart           *api.Restart
 }
 
 func (s *Presenter) facts(e *fsm.Experiment, live Live) facts {
 	f := facts{Live: live, id: e.ID, requeued: s.requeued(e), warning: TrainingWarning(e), outage: s.outage(e), restart: s.Restart(e)}
 	f.paused, f.pausing = s.pauses(e)
+	f.putBack = s.putBack(e)
 	if e.Warned() {
 		f.warning = e.Message
 	}
@@ -58,6 +59,9 @@ func (f *facts) conditions() api.Conditions {
 	add(api.ConditionWarning, api.SeverityWarning, f.warning)
 	if f.outage.Type != "" {
 		list = append(list, f.outage)
+	}
+	if f.putBack.Type != "" {
+		list = append(list, f.putBack)
 	}
 	if r := f.restart; r != nil && r.Doubtful {
 		add(api.ConditionRestart, api.SeverityWarning, r.Codes.Of("sentence", r.Sentence))

@@ -24,9 +24,11 @@ func (s *Handlers) CheckInputs(r *http.Request, asked *fsm.Spec) error {
 		if in.Kind != fsm.TreeDataset || s.Trees == nil {
 			continue
 		}
-		s.Trees.Refresh(r.Context(), in.Tree)
-		if why := s.View(r).Unavailable(in); !why.IsZero() {
-			return api.NewError(http.StatusConflict, why)
+		if !in.Latest { // otherwise a change makes a new version
+			s.Trees.Refresh(r.Context(), in.Tree)
+			if why := s.View(r).Unavailable(in); !why.IsZero() {
+				return api.NewError(http.StatusConflict, why)
+			}
 		}
 		if !in.Guessed {
 			continue

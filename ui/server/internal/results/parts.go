@@ -200,7 +200,7 @@ func readData(_ context.Context, p *present.Presenter, e *fsm.Experiment) record
 func dataOf(asked *fsm.Spec, files []fsm.EarlierFile) record {
 	values := map[string]string{}
 	for _, in := range asked.Inputs {
-		if in.Kind == fsm.TreeDataset {
+		if in.Kind == fsm.TreeDataset && !in.IsCopy() {
 			// A dataset that was removed and added again reuses its version numbers.
 			name := strings.TrimSuffix(in.Dataset.String()+"/"+in.Sub, "/")
 			values[name] = fmt.Sprintf("v%d (%.8s)", in.Version, in.Tree)

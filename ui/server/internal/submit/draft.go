@@ -126,7 +126,7 @@ func (s *Handlers) Clone(w http.ResponseWriter, r *http.Request, body api.CloneR
 	if err != nil {
 		return err
 	}
-	more, err := repeatInputs(s.View(r), handler.CallerOf(r).User, &made.Spec, s.View(r).Spec(e), spec.Request(q), false)
+	more, err := repeatInputs(s.View(r), handler.CallerOf(r).User, &made.Spec, e, spec.Request(q), false)
 	if err != nil {
 		return err
 	}

@@ -25,6 +25,9 @@ import (
 func resolveInputs(v fsm.View, user string, s *fsm.Spec, snapshots []string, old *fsm.Spec) ([]api.Problem, error) {
 	search := !slices.Contains(s.LocalData, spec.NoLocalData)
 	s.LocalData = slices.DeleteFunc(slices.Clone(s.LocalData), func(dir string) bool { return dir == spec.NoLocalData })
+	if err := resolveTerminal(v, s); err != nil {
+		return nil, err
+	}
 	s.Inputs = slices.Clone(s.Inputs)
 	for i, in := range s.Inputs {
 		if in.Kind != fsm.TreeDataset {
@@ -44,8 +47,12 @@ func resolveInputs(v fsm.View, user string, s *fsm.Spec, snapshots []string, old
 	return placeLocalData(v, user, s), nil
 }
 
-// repeatInputs is resolveInputs for a rerun or clone of old. exact is as in inheritSnapshots.
-func repeatInputs(v fsm.View, user string, s, old *fsm.Spec, q spec.Request, exact bool) ([]api.Problem, error) {
+// repeatInputs is resolveInputs for a rerun or clone of e. exact is as in inheritSnapshots.
+func repeatInputs(v fsm.View, user string, s *fsm.Spec, e *fsm.Experiment, q spec.Request, exact bool) ([]api.Problem, error) {
+	old := v.Spec(e).WithoutKitCopy()
+	if q.Terminal == nil {
+		s.Terminal = inheritedTerminal(v, user, e, s)
+	}
 	dropped, err := inheritSnapshots(v, user, s, old, q, exact)
 	if err != nil {
 		return nil, err
@@ -80,10 +87,11 @@ func resolveDataset(v fsm.View, user string, in fsm.Input) (fsm.Input, error) {
 		}
 		wanted := d.InputOf(in.Version, in.Path)
 		wanted.Sub = in.Sub
+		wanted.Latest = in.Version == 0 && mayHaveEdited(v, user, d)
 		in = wanted
 	}
 	switch why := v.Unavailable(in); {
-	case why.IsZero():
+	case why.IsZero(), in.Latest:
 		return in, nil
 	case in.Tree == current.Tree:
 		return in, api.NewError(http.StatusConflict, why)
@@ -92,12 +100,19 @@ func resolveDataset(v fsm.View, user string, in fsm.Input) (fsm.Input, error) {
 	}
 }
 
+// mayHaveEdited reports whether a user's submission records a new version of a dataset whose
+// original has changed.
+func mayHaveEdited(v fsm.View, user string, d *fsm.Dataset) bool {
+	n := v.Node(d.Node)
+	return d.Owner == user && n != nil && !n.Removed && v.Version() >= fsm.Version20
+}
+
 // addMentioned adds the datasets whose directories a spec names by an absolute path. A dataset that
 // the run writes to is left in place, and so is a path that old already had.
 func addMentioned(v fsm.View, user string, s, old *fsm.Spec) {
 	var usable []*fsm.Dataset
 	for d := range v.Datasets() {
-		if v.MayUseDataset(user, d) && v.Unavailable(d.Input("")).IsZero() {
+		if v.MayUseDataset(user, d) && (v.Unavailable(d.Input("")).IsZero() || mayHaveEdited(v, user, d)) {
 			usable = append(usable, d)
 		}
 	}
@@ -139,11 +154,13 @@ func addMentioned(v fsm.View, user string, s, old *fsm.Spec) {
 			}
 		}
 		inPlace := slices.ContainsFunc(s.LocalData, func(dir string) bool { return subpath.Within(dir, d.Path) || subpath.Within(d.Path, dir) })
-		if read && !written && !inPlace && spec.Overlapping(s.Inputs, d.Path) == nil {
+		if read && !written && !inPlace && !s.Terminal.Overlaps(d.Path) && spec.Overlapping(s.Inputs, d.Path) == nil {
 			in := d.Input(d.Path)
 			in.Guessed = true
+			in.Latest = mayHaveEdited(v, user, d)
 			if i := slices.IndexFunc(s.Inputs, func(o fsm.Input) bool { return o.Dataset == in.Dataset }); i >= 0 {
 				in.Tree = s.Inputs[i].Tree
+				in.Latest = s.Inputs[i].Latest
 				in.Version = s.Inputs[i].Version // a run sees one version
 			}
 			s.Inputs = append(s.Inputs, in)

@@ -134,7 +134,7 @@ func (s *Handlers) inherit(r *http.Request, e *fsm.Experiment, made *spec.Result
 		}
 		warnings = append(warnings, codeWarnings...)
 	}
-	more, err := repeatInputs(v, user, &made.Spec, old, q, e.User == user)
+	more, err := repeatInputs(v, user, &made.Spec, e, q, e.User == user)
 	return append(warnings, more...), err
 }
 

@@ -198,7 +198,7 @@ func (a *waitState) look() error {
 	ended := 0
 	for _, id := range a.order {
 		e := a.known[id]
-		if !e.Status.Ended() {
+		if !e.Status.Ended() || e.Conditions.Has(api.ConditionPuttingBack) {
 			if e.Status == fsm.Held && !a.told[id] {
 				a.told[id] = true
 				fmt.Fprintf(a.ios.Stderr, "Run %d is held. To let it run: cvlab release %d\n", id, id)

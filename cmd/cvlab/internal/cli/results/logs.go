@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
@@ -131,10 +132,24 @@ func followLogs(ctx context.Context, ios *term.IO, c *client.Client, id uint64, 
 	if w := final.Experiment.Conditions.Find(api.ConditionWarning).Message; w != "" {
 		fmt.Fprintf(ios.Stderr, "cvlab: %s\n", term.Plain(w))
 	}
+	if c := awaitPutBack(whole, c, final.Experiment).Find(api.ConditionNotPutBack); c.Type != "" {
+		fmt.Fprintf(ios.Stderr, "cvlab: %s\n", term.PlainLines(strings.TrimSpace(c.Message+"\n"+c.Remedy)))
+	}
 	if final.Status == fsm.Failed {
 		advise(whole, ios, c, id)
 	}
 	return outcome(id, final)
+}
+
+// awaitPutBack returns a run's conditions once the user's next command would find what it wrote into
+// her data.
+func awaitPutBack(ctx context.Context, c *client.Client, e api.Experiment) api.Conditions {
+	for pause := 20 * time.Millisecond; e.Conditions.Has(api.ConditionPuttingBack) && backoff.Sleep(ctx, pause) == nil; pause = min(2*pause, time.Second) {
+		if now, err := c.Get(ctx, e.ID); err == nil {
+			e = now.Experiment
+		}
+	}
+	return e.Conditions
 }
 
 // advise prints the remedy for a run's failure, or else how to run a fix.
