@@ -1,11 +1,14 @@
 package writes
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -23,6 +26,9 @@ const (
 	largeFile   = 1 << 20
 	// maxPaths limits places.Seen.Paths.
 	maxPaths = 1000
+	// maxAlike and maxWrites limit places.Seen.Writes, by extension and in all.
+	maxAlike  = 500
+	maxWrites = 5000
 	// clockTick exceeds the granularity of file times.
 	clockTick = 20 * time.Millisecond
 )
@@ -34,16 +40,19 @@ type fileSet struct {
 	since    time.Time
 	followed map[uint64]file // by inode and device
 	settled  []string        // a summary of the outside files that are no longer followed
+	// writes keeps the outside files by path, so it also has those that another program has replaced.
+	writes map[string]places.Write
+	isCut  bool
 }
 
 type file struct {
-	path    string
-	handle  unix.FileHandle // zero if the file system has none
-	isLarge bool
+	places.Write
+	path   string
+	handle unix.FileHandle // zero if the file system has none
 }
 
 func newFileSet(inside string) fileSet {
-	return fileSet{inside: inside, since: time.Now().Add(-clockTick), followed: map[uint64]file{}}
+	return fileSet{inside: inside, since: time.Now().Add(-clockTick), followed: map[uint64]file{}, writes: map[string]places.Write{}}
 }
 
 func identity(st *unix.Stat_t) uint64 { return st.Ino ^ st.Dev<<44 }
@@ -62,7 +71,8 @@ func (s *fileSet) add(path string, fd int) {
 }
 
 func (s *fileSet) follow(path string, handle unix.FileHandle, st *unix.Stat_t) {
-	s.followed[identity(st)] = file{path: path, handle: handle, isLarge: st.Size >= largeFile}
+	write := places.Write{Inode: st.Ino, At: time.Now().UnixNano(), Large: st.Size >= largeFile}
+	s.followed[identity(st)] = file{Write: write, path: path, handle: handle}
 }
 
 // addInherited adds the files that earlier attempts have left below dir, because the job may move
@@ -90,7 +100,7 @@ func (s *fileSet) thin() {
 	hasOne := map[string]bool{}
 	for id, f := range s.followed {
 		dir := filepath.Dir(f.path)
-		if kept >= maxFollowed/2 || (hasOne[dir] && !f.isLarge) {
+		if kept >= maxFollowed/2 || (hasOne[dir] && !f.Large) {
 			delete(s.followed, id)
 			continue
 		}
@@ -99,7 +109,7 @@ func (s *fileSet) thin() {
 	}
 }
 
-// outside returns a summary of the files that now exist outside s.inside.
+// outside returns a summary of the files that now exist outside s.inside, and updates s.writes.
 func (s *fileSet) outside() []string {
 	var st unix.Stat_t
 	paths := slices.DeleteFunc(slices.Clone(s.settled), func(path string) bool { return unix.Lstat(path, &st) != nil })
@@ -114,9 +124,37 @@ func (s *fileSet) outside() []string {
 		}
 		if !subpath.Within(f.path, s.inside) {
 			paths = append(paths, f.path)
+			s.writes[f.path] = f.Write
 		}
 	}
+	s.trimWrites()
 	return places.Summarize(paths, maxPaths)
+}
+
+// trimWrites keeps the newest files of each kind, so that a dataset or predictions do not displace
+// a checkpoint.
+func (s *fileSet) trimWrites() {
+	type kind struct {
+		ext   string
+		large bool
+	}
+	var st unix.Stat_t
+	counts := map[kind]int{}
+	kept := 0
+	newestFirst := func(a, b string) int { return cmp.Compare(s.writes[b].At, s.writes[a].At) }
+	for _, path := range slices.SortedFunc(maps.Keys(s.writes), newestFirst) {
+		k := kind{filepath.Ext(path), s.writes[path].Large}
+		switch {
+		case counts[k] >= maxAlike, kept >= maxWrites, strings.HasSuffix(path, "/"): // see find
+			s.isCut = true
+			delete(s.writes, path)
+		case unix.Lstat(path, &st) != nil:
+			delete(s.writes, path)
+		default:
+			counts[k]++
+			kept++
+		}
+	}
 }
 
 // find returns the path of a file that has been renamed or deleted. If the kernel cannot tell, it

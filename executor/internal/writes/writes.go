@@ -8,6 +8,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -151,7 +152,10 @@ func (w *Watcher) drain(group uintptr) (found bool) {
 
 func (w *Watcher) store(final bool) error {
 	seen := places.Seen{Paths: w.files.outside(), Partial: w.partial.Load(), Final: final}
-	if !final && seen.Partial == w.stored.Partial && slices.Equal(seen.Paths, w.stored.Paths) {
+	seen.Writes = maps.Clone(w.files.writes)
+	seen.Cut = w.files.isCut
+	isSame := slices.Equal(seen.Paths, w.stored.Paths) && maps.Equal(seen.Writes, w.stored.Writes)
+	if isSame && !final && seen.Partial == w.stored.Partial {
 		return nil
 	}
 	if err := seen.Write(w.state); err != nil {

@@ -10,10 +10,20 @@ import (
 // Seen is what a supervisor has seen a job write outside its run directory and its layers.
 type Seen struct {
 	Paths []string `json:"paths"`
+	// Writes names single files, since Paths is a summary. Cut is set if it lacks some.
+	Writes map[string]Write `json:"writes,omitempty"`
+	Cut    bool             `json:"cut,omitempty"`
 	// Partial is set if some processes of the job could not be watched.
 	Partial bool `json:"partial"`
 	// Final is set once the job has ended.
 	Final bool `json:"final"`
+}
+
+// Write identifies the version of a file that a job has written last.
+type Write struct {
+	Inode uint64 `json:"inode"`
+	At    int64  `json:"at"` // soon after the write, in Unix nanoseconds
+	Large bool   `json:"large,omitempty"`
 }
 
 const seenFile = "seen.json"

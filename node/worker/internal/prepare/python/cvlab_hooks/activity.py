@@ -81,7 +81,7 @@ class Output:
         has_number = "0.0" in shape or "0%" in shape
         if not self.scores and has_number and not is_remark and any(w in shape for w in SCORES):
             self.scores = has_trained = True
-            record.add(scores=True)
+            record.add(scores=True, scored_at=time.time())
             if self.anchors:  # a filter may drop the first
                 record.add(anchors=[*self.anchors, line])
         for word in COUNTERS:
@@ -114,20 +114,39 @@ class Output:
             record.add(pooled=True)
 
 
+def is_downloading() -> bool:
+    """Report whether one of the program's three innermost functions is named like a download."""
+    frame: Any = sys._getframe()
+    names: list[str] = []
+    while frame and len(names) < 3:
+        if not frame.f_globals.get("__name__", "").startswith(__name__.partition(".")[0]):
+            names.append(frame.f_code.co_name)
+        frame = frame.f_back
+    return any("download" in name or name == "urlretrieve" for name in names)
+
+
 class Files:
     """The logs and checkpoints that the program has written or read."""
 
     def __init__(self) -> None:
         self.seen: set[str] = set()
+        self.early: set[str] = set()  # outside the run directory, and written before the training
         self.reads = 0
         self.similar: dict[str, int] = {}
 
     def add(self, path: str, appends: bool = False) -> None:
         path = os.path.abspath(path)
+        if has_trained and path in self.early:
+            self.early.discard(path)
+            self.seen.discard(path)
         if not record.own or path in self.seen or len(self.seen) >= MAX_OPENS:
             return
         self.seen.add(path)
         name = streams.in_run(path)
+        if not name:
+            if not has_trained:
+                self.early.add(path)
+            record.add(outside=os.path.realpath(path), late=has_trained, fetched=is_downloading())
         kind = name.translate(DIGITS).replace("0", "")
         count = self.similar.get(kind, 0)
         if name and count < MAX_SIMILAR_FILES and sum(self.similar.values()) < MAX_FILES:
@@ -178,7 +197,7 @@ def stepped(optimizer: "Any", loaded: bool) -> None:
     # A tensor on a GPU always counts as shared.
     on_cpu = [p for p in first if type(p).__name__ == "Parameter" and p.device.type == "cpu"]
     shares_model = not process.world_size() and any(not p.is_sparse and p.is_shared() for p in on_cpu)
-    record.add(stepped=True, loaded=loaded)
+    record.add(stepped=True, stepped_at=time.time(), loaded=loaded)
     group.observe()
 
 
