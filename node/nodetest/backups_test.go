@@ -57,8 +57,8 @@ func outsideCheckpointsSurvive(t *testing.T, lab programLab, weights string) {
 			t.Errorf("%+v", d.Restart)
 		}
 		l.wantEpoch(d.ID, backup, 2)
-		if at, err := l.Client().Locate(t.Context(), fmt.Sprint(d.ID, ":last")); err == nil {
-			t.Errorf("the last checkpoint is %+v", at)
+		if at, err := l.Client().Locate(t.Context(), fmt.Sprint(d.ID, ":last")); at.Path != runs.OutsideDir+out+"/last.pt" {
+			t.Errorf("the last checkpoint is %+v: %v", at, err)
 		}
 	})
 	t.Run("outside, Keras", func(t *testing.T) {

@@ -268,6 +268,9 @@ func (w *Worker) finish(ctx context.Context, token fsm.Token, t *task, exit exec
 	w.judgeValidity(ctx, token, t)
 	how = w.judgeRestart(ctx, token, t, exit, how)
 	how = how.WithRemarks(w.preparer.FinalRemarks(t.about.experiment, t.about.number), tail)
+	if w.preparer.KeepSaves(ctx, token, t.rights, how.Class); ctx.Err() != nil {
+		return // the next daemon repeats it, and needs the state
+	}
 	w.preparer.DropState(ctx, t.about.experiment, t.about.number) // it may have explained a full disk
 	w.report(ctx, token, how)
 }

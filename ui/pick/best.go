@@ -57,9 +57,9 @@ func (c *Picker) Best(ctx context.Context, e *fsm.Experiment, r *api.Ranking) (n
 	}
 	if attempt != 0 {
 		why = append(why, message.New("pick.of_attempt", "attempt", attempt, "metric", p.metric, "value", Figure(p.value)))
-		return name, attempt, why, nil
+		return name, attempt, why, c.checkCopied(ctx, e, name, attempt)
 	}
-	attempt, err = c.ownVersion(e, name)
+	attempt, err = c.ownVersion(ctx, e, name)
 	return name, attempt, why, err
 }
 

@@ -37,7 +37,7 @@ func (c *Picker) Last(ctx context.Context, e *fsm.Experiment) (name string, atte
 		c.Doubtful = true
 		why = append(why, message.New("pick.files_missing", "experiment", e.ID))
 	}
-	attempt, err = c.ownVersion(e, name)
+	attempt, err = c.ownVersion(ctx, e, name)
 	return name, attempt, why, err
 }
 

@@ -63,10 +63,20 @@ func (l Listing) Add(ctx context.Context, files runaccess.Files, a *fsm.Attempt,
 	}
 }
 
-// addSaved is like Add, but includes deleted checkpoints. Without them, another one would silently
-// become the best or the last.
+// addSaved is like Add, but includes the checkpoints that were deleted or not copied. Without them,
+// another one would silently become the best or the last.
 func (l Listing) addSaved(ctx context.Context, files runaccess.Files, a *fsm.Attempt, keep func(runs.File) bool) error {
-	if err := l.Add(ctx, files, a, keep); err != nil {
+	err := l.Add(ctx, files, a, func(f runs.File) bool {
+		checkpoint, suffix := runs.Uncopied(f.Path)
+		if suffix == "" {
+			return keep(f)
+		}
+		if f.Path = checkpoint; keep(f) {
+			l[checkpoint] = ""
+		}
+		return false
+	})
+	if err != nil {
 		return err
 	}
 	for _, f := range a.Deleted {

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/cluster/runs/metrics"
 	"github.com/deveronica/cvlab/cluster/runs/saves"
 	"github.com/deveronica/cvlab/fsm/lib/subpath"
@@ -43,17 +44,26 @@ func newCheckpointNames() checkpointNames {
 // published, which may have any name.
 func (n checkpointNames) checkpoints(l Listing, published []string) []checkpoint {
 	found := map[string]bool{}
+	unnamed := map[string]bool{} // in a dataset, where they are more often cached features
 	for name := range l {
 		if i := slices.IndexFunc(published, func(p string) bool { return subpath.Within(name, p) }); i >= 0 {
 			found[published[i]] = true
 		} else if l[name] != "" && saves.IsModelDir(name) {
 			found[name] = true
 		} else if _, ok := saves.Model(name); ok {
+			mayBe, isNamed := inDataset(name)
 			if dir := path.Dir(name); saves.IsModelDir(dir) {
 				name = dir
 			}
-			found[name] = true
+			if isNamed {
+				found[name] = true
+			} else if mayBe {
+				unnamed[name] = true
+			}
 		}
+	}
+	if len(found) == 0 {
+		found = unnamed
 	}
 	var all []checkpoint
 	for name := range found {
@@ -62,6 +72,14 @@ func (n checkpointNames) checkpoints(l Listing, published []string) []checkpoint
 	}
 	slices.SortFunc(all, func(a, b checkpoint) int { return strings.Compare(a.path, b.path) })
 	return all
+}
+
+// inDataset is saves.AmongData for a file in a dataset's layer. Any other file passes both tests.
+func inDataset(name string) (mayBe, isNamed bool) {
+	if !runs.InDataset(name) {
+		return true, true
+	}
+	return saves.AmongData(name)
 }
 
 func numberIn(re *regexp.Regexp, name string) float64 {

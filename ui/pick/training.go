@@ -111,7 +111,7 @@ func (o *ownFiles) note(f runs.File, attempt int) bool {
 
 // ownVersion returns the attempt that has the training's version of a checkpoint, or 0 for the
 // last.
-func (c *Picker) ownVersion(e *fsm.Experiment, name string) (attempt int, _ error) {
+func (c *Picker) ownVersion(ctx context.Context, e *fsm.Experiment, name string) (attempt int, _ error) {
 	for file, n := range c.own.attempts {
 		switch {
 		case !subpath.Within(file, name):
@@ -121,7 +121,7 @@ func (c *Picker) ownVersion(e *fsm.Experiment, name string) (attempt int, _ erro
 			attempt = n
 		}
 	}
-	return attempt, nil
+	return attempt, c.checkCopied(ctx, e, name, attempt)
 }
 
 // qualify adds to a message that the checkpoint which was looked for may have been overwritten.

@@ -157,7 +157,8 @@ func (c *Picker) versionsAt(ctx context.Context, e *fsm.Experiment, a *fsm.Attem
 		if !c.own.has(f) {
 			return false
 		}
-		if _, isModel := saves.Model(f.Path); isModel {
+		_, isModel := saves.Model(f.Path)
+		if _, isNamed := inDataset(f.Path); isModel && isNamed {
 			largest = max(largest, f.Size)
 		}
 		if slices.ContainsFunc(p.times, func(x metrics.Peak) bool { return x.Window.Contains(metrics.Seconds(f.Modified)) }) {
@@ -168,6 +169,7 @@ func (c *Picker) versionsAt(ctx context.Context, e *fsm.Experiment, a *fsm.Attem
 	if err != nil {
 		return nil, nil, c.unlessGone(err)
 	}
+	candidates, _ := c.checkpoints(e, names, files) // there may be none
 	for i := range p.times {
 		written := Listing{}
 		for _, f := range models {
@@ -179,7 +181,9 @@ func (c *Picker) versionsAt(ctx context.Context, e *fsm.Experiment, a *fsm.Attem
 		}
 		all, _ := c.checkpoints(e, names, written) // there may be none
 		for _, k := range all {
-			found = append(found, version{k, a, &p.times[i]})
+			if slices.Contains(pathsOf(candidates), k.path) {
+				found = append(found, version{k, a, &p.times[i]})
+			}
 		}
 	}
 	trainer, _ = c.trainersBest(ctx, []*fsm.Attempt{a}, files, names) // it only breaks ties

@@ -8,8 +8,6 @@ import (
 	"slices"
 	"strings"
 	"unicode"
-
-	"github.com/deveronica/cvlab/cluster/runs"
 )
 
 func hasExt(name string, exts ...string) bool {
@@ -78,13 +76,31 @@ func IsData(name string) bool {
 // IsNamedSave reports whether the name of a file says that it is a part of a checkpoint. Unlike
 // IsCheckpoint, it is not satisfied by an extension such as .pt, so it may decide a deletion.
 func IsNamedSave(name string) bool {
+	_, holds := splitExt(name)
+	return holds != anything && !IsData(name) && IsCheckpoint(name) && namesSave(name)
+}
+
+func namesSave(name string) bool {
 	dir, base := path.Split(name)
-	if _, holds := splitExt(base); holds == anything || IsData(name) || runs.IsBackup(name) {
-		return false
-	}
 	isSaveDir := saveDir(name) != "" || mentions(path.Base(dir), "checkpoint", "ckpt", "weights")
 	isSaveName := mentions(base, "checkpoint", "ckpt", "model", "weights", "snapshot", "optim", "last", "latest", "final", "epoch", "step", "iter")
-	return IsCheckpoint(name) && (isSaveDir || isSaveName)
+	return isSaveDir || isSaveName
+}
+
+// AmongData judges a file in a place that also has datasets and downloads, such as ./data or a home.
+// mayBe is set if a training may have saved it as a checkpoint, and isNamed if its name says so.
+func AmongData(name string) (mayBe, isNamed bool) {
+	dir, base := path.Split(strings.ToLower(name))
+	parent := path.Base(dir)
+	isFetched := slices.ContainsFunc(strings.Split(dir, "/"), func(part string) bool {
+		return part == "hub" || part == "site-packages" || strings.HasSuffix(part, "cache") || strings.HasPrefix(part, "models--")
+	})
+	isPrepared := parent == "raw" || mentions(parent, "processed", "preprocessed", "pretrained", "cache", "feat", "embed")
+	_, holds := splitExt(base)
+	isExplicit := mentions(base, "checkpoint", "ckpt") || (holds != anything && mentions(base, "best", "last", "latest"))
+	isModel := isExplicit || (holds != anything && !IsData(base))
+	mayBe = isModel && !isFetched && !isPrepared && IsCheckpoint(path.Join(parent, base))
+	return mayBe, mayBe && (isExplicit || namesSave(name))
 }
 
 // Pattern replaces the numbers in a path, so that successive saves have the same result.

@@ -66,7 +66,7 @@ func (c *Charts) noteReplacedBest(ctx context.Context, v fsm.View, a *fsm.Attemp
 	x.mu.Lock()
 	best := peaks[0].Attempt
 	i := slices.IndexFunc(page.Files, func(f runs.File) bool {
-		return x.facts.IsBest(f.Path) && !f.Input && f.Modified.After(a.StartedAt)
+		return x.facts.IsBest(f.Path) && !f.Input && !runs.IsOutside(f.Path) && f.Modified.After(a.StartedAt)
 	})
 	backups := slices.DeleteFunc(x.facts.Backups(), func(b resume.Backup) bool {
 		return b.Attempt <= best || b.Evidence == resume.Mentioned || !x.facts.IsBest(resume.ShortName(b.Original))

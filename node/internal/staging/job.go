@@ -124,10 +124,10 @@ func (j *job) copyRanks(ctx context.Context, name string) (size int64, err error
 	return size, err
 }
 
-// isLeftover reports whether a path is in the earlier attempt's backups, or in its own copy for
+// isLeftover reports whether a path is in the earlier attempt's outside files, or in its own copy for
 // CVLAB_PREVIOUS_DIR. They are large and never inherited.
 func isLeftover(path string) bool {
-	return runs.IsBackup(path) || subpath.Within(path, ".cvlab-previous")
+	return runs.IsBackup(path) || runs.IsOutside(path) || subpath.Within(path, ".cvlab-previous")
 }
 
 func (j *job) copy(ctx context.Context, name string, size int64, write func(into string) (archive.Restored, error)) error {

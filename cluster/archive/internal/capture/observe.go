@@ -133,7 +133,8 @@ func (o *observer) look(tree *rundir.Tree, at time.Time, job Job) (*look, error)
 		if probed[f.Media] <= maxProbed && !isComplete {
 			o.examine(dir, f, l.at, job.State == Running)
 		}
-		if !f.Stream && !f.Media && !isComplete {
+		isJobs := !runs.IsOutside(f.Path) // the node adds those after the job's end
+		if isJobs && !f.Stream && !f.Media && !isComplete {
 			l.saves = append(l.saves, *f)
 		}
 	}

@@ -114,6 +114,9 @@ const CheckpointDir = "checkpoints"
 
 // Holds reports whether a run's file, by its path with slashes, is one that metrics are read from.
 func Holds(name string) bool {
+	if runs.IsOutside(name) { // the hooks have recorded the history in such a checkpoint
+		return false
+	}
 	if store := mlflow.Owner(name); store != "" { // only the place of the store matters
 		return Holds(path.Join(store, "metrics.csv"))
 	}

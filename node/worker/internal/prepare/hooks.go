@@ -140,7 +140,8 @@ func (p *Preparer) DropState(ctx context.Context, experiment uint64, attempt int
 	if p.leftWrites(experiment, attempt) != "" {
 		return
 	}
-	if err := rmtree.Remove(dir); err != nil {
+	// Another attempt that ends may add a note during the first try.
+	if err := rmtree.Remove(dir); err != nil && rmtree.Remove(dir) != nil {
 		p.Logger.WarnContext(ctx, "failed to remove the state of an attempt", "experiment", experiment, "attempt", attempt, "error", err)
 	}
 }

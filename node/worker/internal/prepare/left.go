@@ -45,3 +45,15 @@ func (p *Preparer) Left(ctx context.Context, a *fsm.Attempt, user *account.Accou
 		Mentioned: func() []string { return p.resumer().Mentioned(ctx, a, user, record.Home) },
 	}.Find(ctx)
 }
+
+// KeepSaves makes results of the checkpoints that an ended attempt has saved outside its run
+// directory. Call it between Cleanup and DropState. A failure loses no original.
+func (p *Preparer) KeepSaves(ctx context.Context, token fsm.Token, user *account.Account, class fsm.Class) {
+	a, s := p.Replica.SpecOf(token)
+	if a == nil || s.Interactive {
+		return
+	}
+	if err := (&outputs.Hook{Node: p.Node}).KeepSaves(ctx, a, user, class); err != nil {
+		p.Logger.WarnContext(ctx, "failed to keep the checkpoints outside a run directory", "token", token.String(), "error", err)
+	}
+}

@@ -132,10 +132,10 @@ func printDetail(ios *term.IO, _ uint64, d shown) error {
 			line("added", fmt.Sprintf("attempt %d: %s", a.Number, a.Added))
 		}
 		if len(a.Outside) > 0 {
-			line("outside", fmt.Sprintf("attempt %d wrote to %s, which is not among its files", a.Number, strings.Join(a.Outside, ", ")))
+			line("outside", fmt.Sprintf("attempt %d wrote to %s, which is not among its files, except for checkpoints", a.Number, strings.Join(a.Outside, ", ")))
 		}
 		if len(a.OutsideGuessed) > 0 {
-			line("outside", fmt.Sprintf("attempt %d may have written to %s, which is not among its files", a.Number, strings.Join(a.OutsideGuessed, ", ")))
+			line("outside", fmt.Sprintf("attempt %d may have written to %s, which is not among its files, except for checkpoints", a.Number, strings.Join(a.OutsideGuessed, ", ")))
 		}
 		if a.Displaced != "" {
 			line("warning", fmt.Sprintf("attempt %d: %s", a.Number, a.Displaced))

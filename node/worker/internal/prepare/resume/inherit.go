@@ -251,7 +251,7 @@ func isOwn(path string, s *fsm.Spec) bool {
 		return false
 	case path == runs.LayersFile:
 		return false
-	case s.Code != "" && subpath.Within(path, layout.CodeDir+"/.git"):
+	case runs.IsOutside(path), s.Code != "" && subpath.Within(path, layout.CodeDir+"/.git"):
 		return true
 	}
 	return runs.Bookkeeping(path) || runs.IsBackup(path) || slices.Contains(strings.Split(path, "/"), "__pycache__")
