@@ -17,7 +17,7 @@ type Evidence int
 // The kinds of Evidence, strongest first. With the last two, the file may be another run's.
 const (
 	Observed  Evidence = iota // the hooks saw its content saved
-	Nearby                    // it is beside the run's saves, or below an output in the command
+	Nearby                    // it was seen written, or is beside the run's saves or below its output
 	Mentioned                 // it is below another path that the command, code or output names
 )
 
@@ -44,6 +44,10 @@ type Search struct {
 	UID int
 	// Output is what the previous attempt printed. It may name a path that only a library knows.
 	Output string
+	// Written lists the files that the attempts were seen to write. If it is Complete, only file
+	// servers are searched, because those cannot be watched.
+	Written  []string
+	Complete bool
 }
 
 // Each calls yield with each file, possibly several times, until stopped reports true. It must be
@@ -61,6 +65,11 @@ func (s Search) Each(yield func(File), stopped func() bool) {
 	}
 	for _, name := range paths {
 		w.search(place{path: name, evidence: Mentioned})
+	}
+	for _, name := range s.Written {
+		if !s.isUnrelated(name) {
+			w.visit(place{path: name, evidence: Nearby})
+		}
 	}
 }
 

@@ -82,6 +82,18 @@ func TestSearch(t *testing.T) {
 	another.Each(func(f File) { t.Error("another user finds", f.Path) }, func() bool { return false })
 }
 
+func TestACompleteRecordReplacesTheSearch(t *testing.T) {
+	dir := t.TempDir()
+	fixture.WriteFiles(t, dir, map[string]string{"out/table": "x", "out/another.pt": "x", "unnamed/last.pt": "x", "unnamed/notes": "x"})
+	s := Search{To: time.Now().Add(time.Hour), NodeDir: dir + "/node", Declared: []string{dir + "/out"}, Complete: true}
+	s.Written = []string{dir + "/out/table", dir + "/unnamed/last.pt", dir + "/unnamed/notes"}
+	got := map[string]bool{}
+	s.Each(func(f File) { got[f.Path] = true }, func() bool { return false })
+	if !maps.Equal(got, map[string]bool{s.Written[0]: true, s.Written[1]: true}) {
+		t.Errorf("found %v", got)
+	}
+}
+
 func TestSearchReadsALargeOutputWhole(t *testing.T) {
 	dir := t.TempDir()
 	fixture.WriteFiles(t, dir, map[string]string{"model.pkl": "x"})

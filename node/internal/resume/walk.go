@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"unicode/utf8"
 
+	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/fsm/lib/subpath"
 )
 
@@ -56,6 +57,14 @@ func (w walker) search(top place) {
 	w.visit(place{top.path, top.evidence, true})
 	if top.mayBePrivate() || subpath.Within(w.Env["HOME"], top.path) {
 		top.isOutput = false
+	}
+	if w.Complete && !localdata.Shared(top.path) {
+		for _, name := range w.Written {
+			if below, found := strings.CutPrefix(name, top.path); found && strings.HasPrefix(below, "/") {
+				w.visit(place{name, top.evidence, top.isOutput && !strings.Contains(below, "/.")})
+			}
+		}
+		return
 	}
 	left := maxSearched
 	for queue := []place{top}; len(queue) > 0 && !w.stopped(); {

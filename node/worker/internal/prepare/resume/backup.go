@@ -21,6 +21,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/node/internal/resume"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/outputs"
 )
 
 // backUp copies the checkpoints outside the run directory that an attempt with the addition x may
@@ -30,7 +31,7 @@ func (h *Hook) backUp(ctx context.Context, o hook.Request, v fsm.View, x *fsm.Ad
 	if risk.From.IsZero() { // no attempt has started
 		return nil
 	}
-	risk.Found = h.findOutside(ctx, o, risk, found, res)
+	risk.Found = h.findOutside(ctx, o, risk, found, outputs.WrittenBefore(h.Node, &o.Attempt), res)
 	expectsResume := risk.Resumes || via(x) != "" || res.Resumed != nil
 	return h.copyAll(ctx, o, found.AtRisk(&res.inherited.facts, risk), expectsResume, res)
 }

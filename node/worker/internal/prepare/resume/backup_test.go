@@ -17,6 +17,7 @@ import (
 	"github.com/deveronica/cvlab/node/internal/resume"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/outputs"
 )
 
 func TestMain(m *testing.M) {
@@ -116,7 +117,7 @@ func TestTheHomeDirectoryIsSearchedAfterLongWorkWithoutASave(t *testing.T) {
 		res := &start{inputs: &runs.Inputs{}}
 		h := New(&hook.Node{Dirs: &layout.Layout{}}, nil, nil, nil)
 		risk := resume.Risk{To: time.Now().Add(time.Hour), Worked: worked}
-		found := h.findOutside(t.Context(), o, risk, &resume.Checkpoints{}, res)
+		found := h.findOutside(t.Context(), o, risk, &resume.Checkpoints{}, outputs.Written{}, res)
 		if (len(found) == 1 && found[0].Path == save) != want || (len(res.notes) == 1) != want {
 			t.Errorf("after %s: found %v, with the notes %v", worked, found, res.notes)
 		}

@@ -14,11 +14,13 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/node/internal/resume"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/outputs"
 )
 
 // searchTime bounds a search, because code may name a file server that is down and not needed.
@@ -29,9 +31,12 @@ const worthSaving = 5 * time.Minute
 
 // findOutside returns the outside files that earlier attempts may have written, and notes any
 // doubt.
-func (h *Hook) findOutside(ctx context.Context, o hook.Request, risk resume.Risk, known *resume.Checkpoints, res *start) []resume.File {
+func (h *Hook) findOutside(ctx context.Context, o hook.Request, risk resume.Risk, known *resume.Checkpoints, written outputs.Written, res *start) []resume.File {
 	s := h.searchOf(o, risk.Period, res)
-	if known.AreUnknown() && res.Resumed == nil && risk.Worked >= worthSaving {
+	s.Written = written.Files
+	s.Complete = written.Complete
+	isHomeWatched := s.Complete && !localdata.Shared(s.Env["HOME"])
+	if !isHomeWatched && known.AreUnknown() && res.Resumed == nil && risk.Worked >= worthSaving {
 		s.Mentioned = append(s.Mentioned, "~/") // where libraries save by default
 		res.notes = append(res.notes, message.New("resume.saves_unknown"))
 	}
