@@ -100,6 +100,10 @@ type Page struct {
 	Next    string // cursor of the next page; empty after the last
 	// Source is the ID of the machine that listed the files: the run's own, or one that has a copy.
 	Source string
+	// Outdated is set for a copy from before the run's end. CopiedAt is when the directory had these
+	// files, and is zero if only logs were copied.
+	Outdated bool      `json:",omitempty"`
+	CopiedAt time.Time `json:",omitzero"`
 }
 
 // Reader is an open file of a run. Its size is fixed when it is opened, even if the file grows. If

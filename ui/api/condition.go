@@ -33,6 +33,7 @@ const (
 	ConditionWarning     ConditionType = "warning"      // a command failed, or a training did not finish
 	ConditionOutage      ConditionType = "outage"       // its newest attempt, or the one before, was lost with its machine
 	ConditionRestart     ConditionType = "restart"      // its Restart is doubtful
+	ConditionOldFiles    ConditionType = "old_files"    // its files are a copy from before its end; not set in lists
 	ConditionPuttingBack ConditionType = "putting_back" // what it wrote into unregistered data is on its way to the submitter's directory
 	ConditionNotPutBack  ConditionType = "not_put_back" // the submitter's directory lacks some of that
 	ConditionStalled     ConditionType = "stalled"      // see Stall

@@ -95,11 +95,13 @@ type RunFiles struct {
 	Lost bool `json:"lost,omitempty"`
 	// MissingNote says where the missing files were, and what to do.
 	MissingNote string `json:"missing_note,omitempty"`
+	// Conditions has ConditionOldFiles if the run's machine may have newer files than these.
+	Conditions Conditions `json:"conditions,omitempty"`
 	// Note explains in one sentence why there are no files. It is empty if there are files.
 	Note  string `json:"note"`
 	Codes Codes  `json:"codes,omitzero"`
 	// Outside lists the places outside the run directory that attempts have written to, as
-	// MACHINE:PATH. Their files are not listed.
+	// MACHINE:PATH. Only the checkpoints there are listed, once their attempt has ended.
 	Outside []string `json:"outside,omitempty"`
 	// OutsideGuessed lists the places that may have been written to, where cvlab could not watch.
 	OutsideGuessed []string `json:"outside_guessed,omitempty"`

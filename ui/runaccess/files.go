@@ -46,6 +46,8 @@ func (f Files) List(ctx context.Context, run runs.Ref, after string, limit int) 
 		}
 		page.Next = more.Next
 		page.Source = more.Source
+		page.Outdated = more.Outdated
+		page.CopiedAt = more.CopiedAt
 		page.Omitted = max(page.Omitted, more.Omitted)
 		for _, dir := range more.Environments {
 			if g.check(dir) == nil && !slices.Contains(page.Environments, dir) {

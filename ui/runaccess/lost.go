@@ -9,6 +9,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api"
 )
 
 // Lost returns the message that a file of a run is lost, or all its files if name is empty.
@@ -27,6 +28,22 @@ func Lost(v fsm.View, run runs.Ref, name string) message.Message {
 		return message.New("api.lost_output", "attempt", run.Attempt, "experiment", run.Experiment, "node", node)
 	}
 	return message.New("api.lost_file", "file", message.Clip(name, 200), "experiment", run.Experiment, "node", node)
+}
+
+// Outdated returns the condition that a listing is that of an old copy, or none.
+func Outdated(v fsm.View, run runs.Ref, page runs.Page) api.Conditions {
+	if !page.Outdated {
+		return nil
+	}
+	node := run.Node
+	if n := v.Node(node); n != nil {
+		node = n.Name
+	}
+	text := message.New("saved.copy_of_logs", "node", node)
+	if !page.CopiedAt.IsZero() {
+		text = message.New("saved.copy_of", "node", node, "time", message.Time(page.CopiedAt))
+	}
+	return api.Conditions{api.NewCondition(api.ConditionOldFiles, api.SeverityWarning, text, message.Message{})}
 }
 
 // lossReporter is a Store whose runs.ErrLost is the cause of a *message.Error for users.

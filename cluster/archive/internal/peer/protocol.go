@@ -83,6 +83,8 @@ type Listing struct {
 	Omitted []string `json:"omitted,omitempty"`
 	// Source is the ID of the machine whose files these are: the run's own, or one that has a copy.
 	Source string `json:"source"`
+	// CopiedAt is as in runs.Page.
+	CopiedAt time.Time `json:"copied_at,omitzero"`
 }
 
 // Response is what it is told.

@@ -98,6 +98,7 @@ func (lr *Local) listCopy(ctx context.Context, run runs.Ref) (peer.Response, err
 	}
 	holds, _ := k.Check(ctx, store.Contents(entries))
 	l := peer.Listing{Source: lr.Topo.Self, Omitted: k.best.Omitted, Environments: slices.Sorted(maps.Keys(k.best.Shape.Environments))}
+	l.CopiedAt = k.best.At
 	l.Symlinks = k.best.Shape.Links
 	l.Modes = map[string]fs.FileMode{}
 	all := map[string]runs.File{}

@@ -115,6 +115,8 @@ func (m Merged) page(after string, limit int) (runs.Page, error) {
 	}
 	l := m.Listing
 	page := runs.Page{Source: l.Source, Environments: l.Environments, Omitted: max(0, len(l.Omitted)-len(l.Links)), Lost: m.Everyone && len(l.Absent) > 0}
+	page.Outdated = m.Partly && !m.Ended
+	page.CopiedAt = l.CopiedAt
 	page.Symlinks = map[string]string{}
 	page.Modes = map[string]fs.FileMode{}
 	add := map[string]func(){}

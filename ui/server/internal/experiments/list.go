@@ -74,6 +74,7 @@ func (s *Handlers) Get(w http.ResponseWriter, r *http.Request) error {
 	if lost := s.lostFiles(r, presenter.View, e.ID); !lost.IsZero() {
 		d.FilesLost = d.Codes.Say("files_lost", lost)
 	}
+	d.Conditions = append(d.Conditions, s.oldFiles(r, presenter.View, e, d.Conditions)...)
 	d.Protection = s.protection(r, presenter.View, e)
 	if n := len(d.Attempts); d.Status == fsm.Running && d.Reason != "" && n > 0 {
 		last := &d.Attempts[n-1] // only the newest can be open
@@ -135,7 +136,7 @@ func (s *Handlers) Why(w http.ResponseWriter, r *http.Request) error {
 				x.Codes.Set(field, got.Codes[field])
 			}
 		}
-		if hint := cmp.Or(s.findMissing(r, presenter, e), presenter.Remedy(e)); !hint.IsZero() {
+		if hint := cmp.Or(s.findInPredecessors(r, presenter.View, e), s.findMissing(r, presenter, e), presenter.Remedy(e)); !hint.IsZero() {
 			x.Hints = x.Codes.SayAll("hints", []message.Message{hint})
 		}
 		facts.Diagnosis = x.Codes.Of("hints.0", cmp.Or(x.Hints...))

@@ -10,6 +10,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/runaccess"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
@@ -36,4 +37,24 @@ func (s *Handlers) lostFiles(r *http.Request, v fsm.View, experiment uint64) mes
 		}
 	}
 	return message.Message{}
+}
+
+// oldFiles says from when the files of a run's newest attempt are, if only an earlier copy can be
+// read. known are the run's other conditions.
+func (s *Handlers) oldFiles(r *http.Request, v fsm.View, e *fsm.Experiment, known api.Conditions) api.Conditions {
+	a := v.Attempt(e.Token)
+	isHeard := e.Status == fsm.Running && !known.Has(api.ConditionUnreachable)
+	if a == nil || isHeard || a.StartedAt.IsZero() || a.FilesDeleted || (a.Class == fsm.ClassCompleted && a.DiskFinal) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), time.Second)
+	defer cancel()
+	caller := handler.CallerOf(r)
+	files := s.Gate.ForUser(caller.User, handler.IsAdmin(s.Cluster.State().View(), caller))
+	for rank := range a.Parts() {
+		if page, err := files.List(ctx, runs.OfRank(a, rank), "", 1); err == nil && page.Outdated {
+			return runaccess.Outdated(v, runs.OfRank(a, rank), page)
+		}
+	}
+	return nil
 }

@@ -1,13 +1,21 @@
 package experiments
 
 import (
+	"context"
+	"fmt"
+	"io/fs"
 	"net/http"
+	"path"
+	"regexp"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/fsm/spec/cmdline"
+	"github.com/deveronica/cvlab/ui/pick"
 	"github.com/deveronica/cvlab/ui/present"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
@@ -46,4 +54,40 @@ func (s *Handlers) findMissing(r *http.Request, p *present.Presenter, e *fsm.Exp
 	}
 	slices.Sort(names)
 	return message.New("data.missing_on_machine", "path", a.Missing, "nodes", names, "failed", p.NodeName(failed), "experiment", e.ID, "node", names[0])
+}
+
+var (
+	saysMissing = regexp.MustCompile(`(?i)no such file|not ?found|not exist|(?:cannot|can't|unable to|could not) (?:find|open)`)
+	// namedFile matches a quoted text, a word with an extension, or the subject of a system error.
+	namedFile = regexp.MustCompile(`['"‘]([^'"’\s]+)['"’]|([^\s'":]+\.\w+)|([^\s:]+): No such file`)
+)
+
+// findInPredecessors returns the --file option for a file on which an experiment has failed, if a
+// run that it has waited for has that result. It lists only what the run's owner may copy.
+func (s *Handlers) findInPredecessors(r *http.Request, v fsm.View, e *fsm.Experiment) message.Message {
+	a := v.Attempt(e.Token)
+	if e.Status != fsm.Failed || a == nil || handler.MayChange(handler.CallerOf(r), e) != nil || !saysMissing.MatchString(a.Message.String()) {
+		return message.Message{}
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), 2*time.Second)
+	defer cancel()
+	asked := v.Spec(e)
+	for _, id := range slices.Concat(asked.After, asked.AfterAny, asked.AfterFailure) {
+		source := v.Experiment(id)
+		files := pick.Listing{}
+		if source == nil || v.ResultAttempt(source) == nil || files.Add(ctx, s.Gate.ForJob(e.User), v.ResultAttempt(source), nil) != nil {
+			continue
+		}
+		for _, m := range namedFile.FindAllStringSubmatch(a.Message.String(), -1) {
+			name := path.Clean(m[1] + m[2] + m[3])
+			if below, found := strings.CutPrefix(name, e.WorkDir+"/"); found && e.WorkDir != "" {
+				name = strings.TrimPrefix(below, "code/")
+			}
+			if found := files.Match(name); len(found) == 1 && fs.ValidPath(name) && !pick.IsPattern(name) {
+				choice := cmdline.ShellWord(fmt.Sprintf("%s=%d/%s", name, id, found[0]))
+				return message.New("saved.in_predecessor", "name", name, "source", id, "experiment", e.ID, "choice", choice)
+			}
+		}
+	}
+	return message.Message{}
 }

@@ -170,6 +170,7 @@ func (s *Files) List(w http.ResponseWriter, r *http.Request) error {
 			out.Copies = max(0, out.Copies-1)
 		}
 	}
+	out.Conditions = runaccess.Outdated(q.presenter.View, q.run(), page)
 	out.Ranks = len(q.attempt.Gang)
 	out.Environments = page.Environments
 	out.Next = page.Next

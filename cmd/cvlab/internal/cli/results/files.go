@@ -213,6 +213,9 @@ func printFiles(ios *term.IO, q client.FilesQuery, all api.RunFiles, skipped int
 		fmt.Fprintf(ios.Stderr, "Not shown: %d pipes, devices or links that leave the run\n", all.Passed)
 	}
 	f := all.Files[0]
+	if len(all.Conditions) > 0 {
+		fmt.Fprintf(ios.Stderr, "warning: %s\n", term.Plain(all.Conditions.Worst().Text(time.Now())))
+	}
 	if all.Source != f.Node && !all.Lost {
 		fmt.Fprintf(ios.Stderr, "%s is offline; showing the copies on %s\n", term.Plain(f.Node), term.Plain(all.Source))
 	}
@@ -247,7 +250,7 @@ func noteEnvironments(ios *term.IO, dirs []string) {
 func noteOutside(ios *term.IO, files api.RunFiles) {
 	note := func(verb string, paths []string) {
 		if len(paths) > 0 && !ios.JSON {
-			fmt.Fprintf(ios.Stderr, "note: it %s written to %s, outside its run directory; cvlab neither lists nor copies those files\n", verb, term.Plain(strings.Join(paths, ", ")))
+			fmt.Fprintf(ios.Stderr, "note: it %s written to %s, outside its run directory; cvlab keeps only the checkpoints there\n", verb, term.Plain(strings.Join(paths, ", ")))
 		}
 	}
 	note("has also", files.Outside)

@@ -106,6 +106,10 @@ func (d download) get(ctx context.Context, ios *term.IO, c *client.Client, wante
 			return fmt.Errorf("%s: %w", term.Plain(wanted), err)
 		}
 	}
+	if t.outdated != "" && len(t.claimed) > 0 {
+		g.bar.Clear()
+		fmt.Fprintf(ios.Stderr, "warning: %s\n", term.Plain(t.outdated))
+	}
 	return d.report(ios, g, t.absent, wanted)
 }
 

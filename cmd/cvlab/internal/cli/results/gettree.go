@@ -1,11 +1,13 @@
 package results
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm/lib/subpath"
@@ -20,6 +22,7 @@ type treeDownload struct {
 	withAuxiliary bool
 
 	absent   api.RunFiles
+	outdated string          // says from when the files are, if the run's machine may have newer ones
 	ranks    int             // as in api.RunFiles
 	claimed  map[string]bool // the paths that were selected so far
 	shadowed int             // files whose path a lower rank has claimed
@@ -81,6 +84,7 @@ func (t *treeDownload) fetchOtherRanks(ctx context.Context, ios *term.IO) error 
 
 func (t *treeDownload) fetchPage(ctx context.Context, page api.RunFiles) error {
 	t.ranks = page.Ranks
+	t.outdated = cmp.Or(t.outdated, page.Conditions.Worst().Text(time.Now()))
 	if listed := len(page.Files); t.wanted == "" && !t.withAuxiliary {
 		page.Files = slices.DeleteFunc(page.Files, isAuxiliary)
 		t.skipped += listed - len(page.Files)
