@@ -86,7 +86,7 @@ func (c *Submit) Measure() (size int, digest []byte) {
 	if err != nil {
 		return 0, nil // Encode reports the error
 	}
-	if c.Spec.CodeBytes > 0 {
+	if c.Spec.CodeBytes > 0 || c.Spec.Terminal != nil {
 		return len(body), commandDigest(c)
 	}
 	return len(body), digestOf(c.Kind(), body)

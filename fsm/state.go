@@ -197,9 +197,14 @@ func (t *tx) put(record any) { t.tables.put(t.edit, record) }
 func (t *tx) drop(record any) { t.tables.drop(t.edit, record) }
 
 func commandDigest(c Command) []byte {
-	if s, is := c.(*Submit); is && s.Spec.CodeBytes > 0 {
+	if s, is := c.(*Submit); is {
 		asked := *s
-		asked.Spec.CodeBytes, asked.Spec.CodeShared = 0, 0 // a repeat is measured against the first
+		if s.Spec.CodeBytes > 0 {
+			asked.Spec.CodeBytes, asked.Spec.CodeShared = 0, 0 // a repeat is measured against the first
+		}
+		if s.Spec.Terminal != nil {
+			asked.Spec.Exported = s.Spec.Variables() // a repeat may come from another login
+		}
 		c = &asked
 	}
 	if m, is := c.(*Move); is {
