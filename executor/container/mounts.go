@@ -30,6 +30,12 @@ var (
 	mixedDirs  = []string{"opt", "root", "run", "tmp", "var"}
 )
 
+// IsOfImage reports whether the image, and not the host, provides an absolute path.
+func IsOfImage(name string) bool {
+	top, _, _ := strings.Cut(name[1:], "/")
+	return slices.Contains(systemDirs, top) || slices.Contains(mixedDirs, top)
+}
+
 // String returns the mount in the syntax that all runtimes share.
 func (m Mount) String() string {
 	if m.ReadOnly {
@@ -88,7 +94,7 @@ func planMounts(root string, p *Plan, list lister) ([]Mount, []message.Message, 
 		m.note("container.server_silent", point)
 	}
 	shared := slices.DeleteFunc(m.entries("/", maxScanned), func(dir string) bool {
-		return slices.Contains(systemDirs, dir[1:]) || slices.Contains(mixedDirs, dir[1:]) || !fsutil.IsDir(m.root+dir)
+		return IsOfImage(dir) || !fsutil.IsDir(m.root+dir)
 	})
 	scanned := slices.Concat([]string{"/"}, shared)
 	for _, r := range m.required {

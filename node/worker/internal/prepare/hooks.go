@@ -28,6 +28,7 @@ func (p *Preparer) hooks(resumer *resume.Hook) []hook.Hook {
 		p.accounts,
 		p.scratch,
 		p.code,
+		terminalHook{p},
 		&likeHook{Preparer: p},
 		&code.EarlierHook{Node: p.Node, Source: p.cfg.Earlier, Code: p.cfg.Code},
 		predecessors,

@@ -5,8 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/runs"
@@ -86,6 +89,9 @@ func (p *Preparer) addSecrets(env map[string]string, o hook.Request) error {
 		if _, isRequested := o.Spec.Env[name]; !isRequested {
 			env[name] = value
 		}
+	}
+	if len(secrets) > 0 { // so that a submission from the run does not export them
+		env["CVLAB_SECRETS"] = strings.Join(slices.Sorted(maps.Keys(secrets)), " ")
 	}
 	return nil
 }

@@ -4,13 +4,17 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/deveronica/cvlab/executor/container"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/node/worker/internal/checkpoint"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
@@ -23,10 +27,7 @@ const noBytecode = "PYTHONDONTWRITEBYTECODE"
 // environment builds a job's environment: a login environment of this machine without the daemon's
 // private variables, then the experiment's variables, then cvlab's own.
 func (p *Preparer) environment(ctx context.Context, o hook.Request, dir string, meeting *hook.Rendezvous) map[string]string {
-	env := p.accounts.LoginOf(ctx, o.Person)
-	if o.Person == nil && o.Experiment.User != p.cfg.NodeUser {
-		p.accounts.WithholdCredentials(ctx, env, o.Experiment.User)
-	}
+	env := p.login(ctx, o)
 	path := env["PATH"]
 	maps.Copy(env, o.Spec.Exported)
 	env["PATH"] = strings.TrimPrefix(o.Spec.Exported["PATH"]+":"+path, ":")
@@ -57,6 +58,86 @@ func (p *Preparer) environment(ctx context.Context, o hook.Request, dir string, 
 		env["CVLAB_CONFIG"] = filepath.Join(dir, spec.ConfigFile)
 	}
 	return env
+}
+
+// login returns the variables that a job gets from this machine.
+func (p *Preparer) login(ctx context.Context, o hook.Request) map[string]string {
+	env := p.accounts.LoginOf(ctx, o.Person)
+	if o.Person == nil && o.Experiment.User != p.cfg.NodeUser {
+		p.accounts.WithholdCredentials(ctx, env, o.Experiment.User)
+	}
+	return env
+}
+
+// terminalHook takes back the variables of the submitter's terminal that do not suit this machine.
+// It must follow the hook that points them at the run's copy of the code.
+type terminalHook struct{ *Preparer }
+
+// Name implements hook.Hook.
+func (terminalHook) Name() string { return "terminal" }
+
+// Prestart implements hook.Prestarter.
+func (h terminalHook) Prestart(ctx context.Context, o hook.Request) (res hook.Result, _ error) {
+	if o.Spec.Terminal == nil {
+		return res, nil
+	}
+	given := hook.EnvMap(o.Job.Env)
+	login := h.login(ctx, o)
+	for name, value := range o.Spec.Exported {
+		_, isAsked := o.Spec.Env[name]
+		isUnchanged := given[name] == value || (name == "PATH" && given[name] == value+":"+login[name])
+		if isAsked || !isUnchanged || slices.Contains(o.Spec.Terminal.Variables, name) {
+			continue
+		}
+		switch adapted := h.adapt(ctx, o, name, login[name]); adapted {
+		case value:
+		case "":
+			res.Unset = append(res.Unset, name)
+		default:
+			res.Set(name, adapted)
+		}
+	}
+	return res, nil
+}
+
+// adapt returns the value of an exported variable on this machine, whose own value is usual.
+func (h terminalHook) adapt(ctx context.Context, o hook.Request, name, usual string) string {
+	value := o.Spec.Exported[name]
+	isOrigin := o.Spec.Terminal.Node == h.Replica.ID()
+	upper := strings.ToUpper(name)
+	isProxy := slices.Contains([]string{"HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY"}, upper)
+	isTunnel := isProxy && (strings.Contains(value, "localhost") || strings.Contains(value, "127.0.0.1"))
+	describesNetwork := isProxy || strings.HasSuffix(upper, "_SOCKET_IFNAME") || upper == "NCCL_IB_HCA"
+	switch {
+	case isTunnel && !isOrigin, !isTunnel && describesNetwork && usual != "":
+		return usual
+	case !filepath.IsAbs(strings.TrimLeft(value, ":")):
+		return value
+	}
+	lacks := func(path string) bool {
+		switch {
+		case !filepath.IsAbs(path) || isProvided(&o.Spec, path):
+			return false
+		case o.InContainer() && container.IsOfImage(path):
+			return true
+		case isOrigin:
+			return false
+		}
+		o.HoldLease() // a file server may be slow
+		return len(h.Silent(ctx, path)) > 0 || o.Job.Account.Try(func() error { _, err := os.Stat(path); return err }) != nil
+	}
+	all := filepath.SplitList(value)
+	kept := slices.DeleteFunc(slices.Clone(all), lacks)
+	if len(kept) == len(all) {
+		return value
+	}
+	return strings.Trim(strings.Join(append(kept, usual), ":"), ":")
+}
+
+// isProvided reports whether a path is in data or an environment that follows a run.
+func isProvided(s *fsm.Spec, path string) bool {
+	return slices.ContainsFunc(s.Inputs, func(in fsm.Input) bool { return subpath.Within(path, in.Path) }) ||
+		slices.ContainsFunc(s.Terminal.Directories, func(d fsm.Directory) bool { return subpath.Within(path, d.Path) })
 }
 
 // groupReports makes W&B show the runs of multiple processes as one group. If a script calls

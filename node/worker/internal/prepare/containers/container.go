@@ -74,7 +74,7 @@ func (h *Hook) contain(ctx context.Context, o hook.Request) (hook.Result, error)
 		Shell:    o.Spec.Shell != "" || (o.Spec.Interactive && slices.Index(o.Spec.Command, "bash") == 0),
 		Terminal: job.Terminal != nil, GPUs: job.GPUs, Silent: h.Silent(ctx),
 	}
-	host := splitEnvironment(plan, env, login, o.OwnVariables())
+	host := splitEnvironment(plan, env, login, o.Spec.Env)
 	locate := func(name string) (path string) {
 		_ = job.Account.Try(func() error { // on error, the program is not found
 			path = hook.FindProgram(name, env["PATH"]+":"+login["PATH"], "/")

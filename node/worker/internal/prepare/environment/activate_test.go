@@ -19,7 +19,7 @@ import (
 func runIn(t *testing.T, w *Hook, s fsm.Spec, argv ...string) (string, error) {
 	t.Helper()
 	job := executor.Job{Argv: argv, Dir: t.TempDir(), Env: []string{"PATH=" + os.Getenv("PATH"), "HOME=" + os.Getenv("HOME")}}
-	job.Env = append(job.Env, hook.EnvList(s.Env)...)
+	job.Env = append(job.Env, hook.EnvList(hook.Request{Spec: s}.OwnVariables())...)
 	res, err := w.surround(hook.Request{Spec: s, Job: job, StateDir: t.TempDir() + "/environment"}, snapshots{})
 	if err != nil {
 		return "", err

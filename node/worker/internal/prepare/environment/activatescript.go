@@ -71,7 +71,15 @@ func wrap(o hook.Request, res *hook.Result, steps string) error {
 	if steps == "" {
 		return nil
 	}
-	fixed := slices.DeleteFunc(slices.Sorted(maps.Keys(o.Spec.Env)), func(name string) bool { return !hook.IsShellName(name) })
+	own := o.OwnVariables()
+	// Other paths in the terminal may come from its own activation, which differs from the run's.
+	for name, value := range o.Spec.Exported {
+		_, isAsked := o.Spec.Env[name]
+		if strings.Contains(value, "/") && !isAsked && o.Spec.Variables()[name] == "" {
+			delete(own, name)
+		}
+	}
+	fixed := slices.DeleteFunc(slices.Sorted(maps.Keys(own)), func(name string) bool { return !hook.IsShellName(name) })
 	fixed = append(fixed, hook.VisibleDevices, hook.HipDevices, "ROCR_VISIBLE_DEVICES", "GPU_DEVICE_ORDINAL", "CUDA_DEVICE_ORDER", "CONDA_PREFIX", "VIRTUAL_ENV")
 	text := fmt.Sprintf("%s\n__cvlab_begin %[3]s\n%[2]s__cvlab_end %[3]s\n", activateScript, o.Visible(steps), strings.Join(fixed, " "))
 	dir := o.StateDir + "-activation" // unlike the rest of the hook's state, it belongs to the user

@@ -28,7 +28,8 @@ func TestActivationSetsVariables(t *testing.T) {
 		}
 	}
 	s := fsm.Spec{Command: []string{"x"}, Env: map[string]string{"FOLD": "3", "PYTHONPATH": "/hooks"}, ActiveEnvironments: []string{dir + "/base", dir + "/it's", dir + "/venv"}}
-	const want = "base,$x y,state,,3,,0,venv,/hooks:/x:/hooks,"
+	s.Exported = map[string]string{"STATE": "typed", "LOWER": "/other/environment"}
+	const want = "base,$x y,typed,,3,,0,venv,/hooks:/x:/hooks,"
 	if got, err := runIn(t, hookIn(t.TempDir()), s, "python"); err != nil || got != want {
 		t.Errorf("got %q, %v; want %q", got, err, want)
 	}
