@@ -44,9 +44,11 @@ type ExportedRun struct {
 	ExportedAt time.Time `json:"exported_at"`
 	Run        Detail    `json:"run"`
 	// Script is the job script that the command names, if any.
-	Script  string          `json:"script,omitempty"`
-	Results *fsm.Results    `json:"results,omitempty"`
-	Project ExportedProject `json:"project"`
+	Script string `json:"script,omitempty"`
+	// Variables are those of the submitter's terminal that the sources read.
+	Variables map[string]string `json:"variables,omitempty"`
+	Results   *fsm.Results      `json:"results,omitempty"`
+	Project   ExportedProject   `json:"project"`
 	// Parts lists the attempts that have files, oldest first, once for each of their machines.
 	Parts []ExportedPart `json:"parts"`
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -32,10 +33,35 @@ func (s *Presenter) swept(e *fsm.Experiment) []fsm.Param {
 	return s.passedBy(e).Correct(params, spec.DecodeReceived(e.Received))
 }
 
+// Variables returns the variables that are parameters of an experiment, if the view's user may read
+// its code. Caches that all users share must not hold them.
+func (s *Presenter) Variables(e *fsm.Experiment) map[string]string {
+	if b := s.View.Batch(e.Batch); b != nil && b.Spec.Terminal != nil && !s.View.HidesCode(b) {
+		return b.Spec.Variables()
+	}
+	return nil
+}
+
+// withVariables returns settings with those of Variables that they lack.
+func (s *Presenter) withVariables(e *fsm.Experiment, settings []fsm.Param) []fsm.Param {
+	variables := s.Variables(e)
+	for _, name := range slices.Sorted(maps.Keys(variables)) {
+		value := json.RawMessage(variables[name])
+		if !cmdline.IsNumber(variables[name]) || !json.Valid(value) {
+			value, _ = json.Marshal(variables[name]) // a string can always be encoded
+		}
+		if !hasKey(settings, name) {
+			settings = append(slices.Clip(settings), fsm.Param{Key: name, Value: value})
+		}
+	}
+	return settings
+}
+
 // parameters adds what an experiment's program received to its details.
 func (s *Presenter) parameters(e *fsm.Experiment, d *api.Detail) {
 	asked := s.Spec(e)
 	got := spec.DecodeReceived(e.Received)
+	d.Received = s.withVariables(e, nil)
 	if asked.NeedsKit() {
 		return
 	}
@@ -114,6 +140,7 @@ func (s *Presenter) ownParam(e *fsm.Experiment, name string, more []fsm.Param) j
 	if e.Results.HasSeveral() && slices.ContainsFunc(e.Results.Trainings, overrides) {
 		return nil
 	}
+	more = s.withVariables(e, more)
 	word := strings.ToLower(name[strings.LastIndexAny(name, "-_.")+1:])
 	list, _ := s.Submitted(e)
 	list = slices.DeleteFunc(list, func(p fsm.Param) bool { return !strings.Contains(strings.ToLower(p.Key), word) })
@@ -199,6 +226,7 @@ func (s *Presenter) Actual(runs []*fsm.Experiment, settings [][]fsm.Param) {
 				settings[i] = append(settings[i], fsm.Param{Key: key, Value: p.Value})
 			}
 		}
+		settings[i] = s.withVariables(e, settings[i])
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"regexp"
@@ -238,8 +239,8 @@ func (t *exportTree) walk(dir, to string, add func(from, to string, info fs.File
 	}
 }
 
-// spec returns the submission of a new experiment. Datasets and variables are not part of an
-// export.
+// spec returns the submission of a new experiment. Datasets and private variables are not part of
+// an export.
 func (x *exportedRun) spec(project, config string) fsm.Spec {
 	was := x.Run.Spec
 	s := fsm.Spec{
@@ -247,6 +248,10 @@ func (x *exportedRun) spec(project, config string) fsm.Spec {
 		Device: fsm.Device{Kind: fsm.DeviceAuto, Count: was.GPUs}, Launcher: was.Launcher, OnContactLoss: was.OnContactLoss, Environment: was.Environment, Image: was.Image,
 	}
 	s.Interactive = slices.ContainsFunc(was.Options, func(p fsm.Param) bool { return p.Key == "interactive" })
+	if len(x.Variables) > 0 {
+		s.Exported = x.Variables
+		s.Terminal = &fsm.Terminal{Variables: slices.Sorted(maps.Keys(x.Variables))}
+	}
 	if was.GPUs == 0 {
 		s.Device.Kind = fsm.DeviceCPU
 	}

@@ -61,7 +61,7 @@ func (s *Handler) writeRun(out *tar.Writer, control *http.ResponseController, r 
 	record := x.record(presenter)
 	submitted := presenter.Spec(e)
 	x.writeJSON(api.ExportRecord, record)
-	x.writeCommand(submitted)
+	x.writeCommand(submitted, record.Variables)
 	if v.Spec(e).Script != "" && record.Script == "" {
 		x.noteAs(api.ExportWithheld, api.ExportScript)
 	} else if record.Script != "" {
@@ -104,6 +104,9 @@ func (x *run) record(presenter *present.Presenter) api.ExportedRun {
 		Run: presenter.Detail(x.e), Script: presenter.Spec(x.e).Script, Parts: []api.ExportedPart{},
 	}
 	record.Run.Checkpoints = []api.Checkpoint{} // their paths are not masked, and the files follow
+	// Everyone may read what an import has received, but only readers of the code its variables.
+	record.Variables = presenter.Variables(x.e)
+	record.Run.Received = record.Run.Received[len(record.Variables):]
 	record.Run.Metrics = record.Run.OwnMetrics()
 	if x.e.Results != nil {
 		record.Results = new(*x.e.Results)
@@ -136,7 +139,7 @@ func (x *run) record(presenter *present.Presenter) api.ExportedRun {
 }
 
 // writeCommand writes the config and the command with the values of this run of a sweep.
-func (x *run) writeCommand(s *fsm.Spec) {
+func (x *run) writeCommand(s *fsm.Spec, variables map[string]string) {
 	config, err := present.Config(s, x.e.Ordinal, s.Device.Kind == fsm.DeviceCPU)
 	x.note(api.ExportConfig, err)
 	if config != "" {
@@ -145,6 +148,9 @@ func (x *run) writeCommand(s *fsm.Spec) {
 	text := fmt.Sprintf("# The command of experiment %d. Secrets are masked.\n", x.e.ID)
 	if len(s.Env) > 0 {
 		text += fmt.Sprintf("# It also had the variables %q.\n", slices.Sorted(maps.Keys(s.Env)))
+	}
+	for _, name := range slices.Sorted(maps.Keys(variables)) {
+		text += "export " + cmdline.ShellWord(name+"="+variables[name]) + "\n"
 	}
 	up := "" // from where the command starts to the config
 	if s.Code != "" {

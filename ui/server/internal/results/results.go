@@ -5,6 +5,7 @@ package results
 import (
 	"cmp"
 	"context"
+	"maps"
 	"net/http"
 	"slices"
 
@@ -131,6 +132,7 @@ func (s *Handlers) trials(ctx context.Context, presenter *present.Presenter, tra
 			Outcome: analysis.OutcomeOf(e, reached), Interrupted: presenter.Interrupted(e),
 		}
 		_, t.Options = presenter.Submitted(e)
+		t.Options = slices.AppendSeq(slices.Clip(t.Options), maps.Keys(presenter.Variables(e)))
 		if e.Training == nil {
 			continue
 		}

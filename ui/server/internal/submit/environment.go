@@ -164,16 +164,46 @@ func (s *Handlers) latestSnapshot(v fsm.View, user string, match func(*fsm.Tree)
 	return latest
 }
 
-// inheritExported gives made the exported variables of e, if they are the caller's own.
+// inheritExported gives made the exported variables of e: all if they are the caller's own, and its
+// parameters if the caller may read its code. Those of the caller's terminal take precedence.
 func (s *Handlers) inheritExported(r *http.Request, e *fsm.Experiment, made *spec.Result, q spec.Request) {
-	switch old := s.View(r).Spec(e).Exported; {
-	case len(old) == 0 || len(q.Exported) > 0:
+	v := s.View(r)
+	old := v.Spec(e)
+	hidden := v.HidesCode(v.Batch(e.Batch))
+	var export sbatch.Export
+	if made.Spec.Sbatch {
+		export = sbatch.Parse(made.Spec.Script).Export
+	}
+	all := export.Values()
+	switch {
+	case len(q.Exported) > 0 && q.Terminal == nil: // a program has replaced them
 	case e.User == handler.CallerOf(r).User:
-		all := maps.Clone(old)
-		maps.Copy(all, made.Spec.Exported)
-		made.Spec.Exported = all
-	default:
-		made.Spec.Exported = sbatch.Parse(made.Spec.Script).Export.Values()
+		maps.Copy(all, old.Exported)
+		if len(q.Exported) == 0 { // a clone may have another script
+			maps.Copy(all, made.Spec.Exported)
+		}
+	case old.Terminal != nil && !hidden:
+		maps.Copy(all, old.Variables())
+	case len(old.Variables()) > 0, old.Terminal == nil && len(old.Exported) > 0:
 		made.Warnings = append(made.Warnings, spec.Problem{Message: message.New("source.exported_dropped", "user", e.User, "experiment", e.ID)})
 	}
+	for name, value := range q.Exported {
+		if q.Terminal == nil || export.Passes(name) {
+			all[name] = value
+		}
+	}
+	made.Spec.Exported = all
+	if old.Terminal == nil {
+		return
+	}
+	t := *cmp.Or(made.Spec.Terminal, &fsm.Terminal{})
+	read := slices.Sorted(slices.Values(slices.Concat(t.Variables, old.Terminal.Variables)))
+	t.Variables = slices.DeleteFunc(slices.Compact(read), func(name string) bool {
+		_, isExported := all[name]
+		return !isExported
+	})
+	if hidden && q.Terminal == nil {
+		t.Left = nil
+	}
+	made.Spec.Terminal = &t
 }
