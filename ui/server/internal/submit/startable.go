@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net/http"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -50,7 +51,7 @@ func prerequisite(s *fsm.Spec) (q EnvironmentQuery, absent message.Message) {
 	case len(s.After)+len(s.AfterAny)+len(s.AfterFailure) > 0: // an earlier run may install it
 	case s.Environment != "" && s.Environment != fsm.EnvironmentNone:
 		return q, message.New("source.no_environment", "environment", s.Environment)
-	case s.Script != "" || s.Sbatch || s.Launcher == "torchrun" || s.Env["PATH"]+s.Exported["PATH"] != "":
+	case s.Script != "" || s.Sbatch || s.Launcher == "torchrun" || s.Env["PATH"] != "":
 	case len(s.Command) > 0:
 		q.Program = s.Command[0]
 	default: // other first words may be the shell's own
@@ -88,7 +89,7 @@ func (s *Handlers) warnUnstartable(r *http.Request, made *fsm.Spec) []api.Proble
 	sources := make([]string, len(nodes))
 	for i, n := range nodes {
 		g.Go(func() error {
-			found, err := s.Environments.FindEnvironment(ctx, n.ID, q)
+			found, err := s.findPrerequisite(ctx, n.ID, q, made.Exported["PATH"])
 			if eligible(n) && (err != nil || found.Path != "") {
 				return errMayStart
 			}
@@ -112,6 +113,20 @@ func (s *Handlers) warnUnstartable(r *http.Request, made *fsm.Spec) []api.Proble
 		sources = append(sources, cmdline.ShellWord(v.EnvironmentSource(t)))
 	}
 	return []api.Problem{api.NewProblem("", absent, message.New("source.hint_name_machine", "source", cmp.Or(append(sources, "MACHINE:DIRECTORY")...)))}
+}
+
+// findPrerequisite is FindEnvironment, but also looks for a program in the terminal's PATH.
+func (s *Handlers) findPrerequisite(ctx context.Context, node string, q EnvironmentQuery, search string) (FoundEnvironment, error) {
+	program := q.Program
+	found, err := s.Environments.FindEnvironment(ctx, node, q)
+	for _, dir := range filepath.SplitList(search) {
+		if program == "" || err != nil || found.Path != "" {
+			break
+		}
+		q.Program = filepath.Join(dir, program)
+		found, err = s.Environments.FindEnvironment(ctx, node, q)
+	}
+	return found, err
 }
 
 // errMayStart ends a survey at the first machine that has, or may have, the prerequisite.
