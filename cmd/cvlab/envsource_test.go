@@ -40,7 +40,7 @@ func TestASubmissionNamesTheMachineOfItsEnvironment(t *testing.T) {
 	sh(`! cvlab show --json ` + job + ` | grep canary`)
 	sh(`cvlab project set default --share-code`)
 	token := strings.TrimSpace(second.must("token", "create", "--user", "bo", "--role", "member"))
-	sh(`cvlab logs -f `+word(l.idIn(sh(`CVLAB_TOKEN=`+token+` cvlab rerun `+job, "are private"))), "got  fast")
+	sh(`cvlab logs -f `+word(l.idIn(sh(`CVLAB_TOKEN=`+token+` cvlab rerun `+job))), got)
 
 	first.kill()
 	sh(`run -f --project vision -- trainer again`, "m1 does not respond, so the snapshot of m1:~/env", "trained again")

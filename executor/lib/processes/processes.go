@@ -90,7 +90,7 @@ func Stop(ctx context.Context, all ...*Process) {
 // other accounts cannot access.
 func Environment() []string {
 	env := []string{"CVLAB_ACCOUNTS=node"}
-	// A submission would warn of the developer's settings for proxies and libraries.
+	// Runs would get the developer's settings for proxies and libraries.
 	omitted := regexp.MustCompile(`^((CVLAB|XDG|HF|TF|NCCL|CUDA|TORCH|PYTORCH|WANDB)_|\w+_NUM_THREADS=|(?i:https?|all)_(?i:proxy)=)`)
 	for _, kv := range os.Environ() {
 		if !omitted.MatchString(kv) {

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -37,7 +36,7 @@ func useDefault(ctx context.Context, c *client.Client, r *api.AddRequest, h *sub
 
 // addActiveEnvironment adds the active Python environment to the request if the command's program
 // comes from it.
-func addActiveEnvironment(ios *term.IO, r *api.AddRequest, h submittedCommand, code string) {
+func addActiveEnvironment(_ *term.IO, r *api.AddRequest, h submittedCommand, code string) {
 	if h.kit || h.environment != "" || r.Image != "" {
 		return
 	}
@@ -53,9 +52,6 @@ func addActiveEnvironment(ios *term.IO, r *api.AddRequest, h submittedCommand, c
 			r.Environment = cmp.Or(r.Environment, dir)
 			return
 		}
-	}
-	if modules := os.Getenv("LOADEDMODULES"); modules != "" && !r.Sbatch {
-		fmt.Fprintf(ios.Stderr, "note: loaded environment modules are not passed to the run. To load them: cvlab run -- bash -lc 'module load %s && …'\n", term.Plain(strings.ReplaceAll(modules, ":", " ")))
 	}
 }
 

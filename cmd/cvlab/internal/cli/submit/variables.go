@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io/fs"
 	"maps"
 	"os"
 	"path"
@@ -18,9 +17,11 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/credential"
 	"github.com/deveronica/cvlab/fsm/sbatch"
 	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/pathref"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
 )
@@ -36,10 +37,14 @@ const (
 		OS COMSPEC COMPUTERNAME USERNAME USERDOMAIN* USERPROFILE *APPDATA *PROGRAMFILES* SYSTEMROOT WINDIR PATHEXT PROCESSOR_*
 		CONDA_* MAMBA_* VIRTUAL_ENV* PYTHONHOME PIXI_EXE PIXI_IN_SHELL PIXI_PROMPT
 		CVLAB_* SLURM* SBATCH_* *_VISIBLE_DEVICES GPU_DEVICE_ORDINAL CUDA_DEVICE_ORDER PYTHONUNBUFFERED
-		MASTER_ADDR MASTER_PORT NNODES RANK NODE_RANK LOCAL_RANK WORLD_SIZE LOCAL_WORLD_SIZE PET_*`
-	// relevantVariables commonly change what a training does.
-	relevantVariables = `NCCL_* GLOO_* HF_* HUGGINGFACE_* TRANSFORMERS_* TOKENIZERS_* TORCH_* PYTORCH_* CUDA_* CUDNN_* CUBLAS_* TF_* XLA_* JAX_*
-		WANDB_* MLFLOW_* *_NUM_THREADS LD_LIBRARY_PATH LD_PRELOAD PYTHONPATH PYTHONHASHSEED HTTP_PROXY HTTPS_PROXY ALL_PROXY`
+		MASTER_ADDR MASTER_PORT NNODES RANK NODE_RANK LOCAL_RANK GROUP_RANK WORLD_SIZE LOCAL_WORLD_SIZE PET_* TORCHELASTIC_*
+		LESS* FZF_* MANPATH INFOPATH FPATH XDG_*_DIRS ZDOTDIR SCREENDIR LOADEDMODULES GIT_DIR GIT_WORK_TREE GIT_INDEX_FILE`
+	// softwareVariables locate installed software. They are no parameters, and an image has its own.
+	softwareVariables = `PATH LD_* LIBRARY_PATH CPATH CUDA_HOME CUDA_PATH JAVA_HOME XDG_*`
+	// laptopVariables are wrong on the machines if they come from outside the cluster.
+	laptopVariables = `PATH *_PROXY DOCKER_*`
+	// runVariables are those that cvlab adapts to a run. One that it submits gets its own.
+	runVariables = `PATH *_NUM_THREADS *_SOCKET_IFNAME WANDB_RUN_GROUP TORCH_EXTENSIONS_DIR TORCH_HOME *_HUB_CACHE TRANSFORMERS_CACHE`
 )
 
 func matches(patterns, name string) bool {
@@ -60,6 +65,8 @@ func isCredential(name, value string) bool {
 type caller struct {
 	ios       *term.IO
 	variables map[string]string
+	// withheld holds the variables that passVariables has left behind.
+	withheld map[string]fsm.LeftCause
 	// onMachine reports whether this computer is part of the cluster. Like secrets, it queries the
 	// cluster.
 	onMachine func() bool
@@ -89,26 +96,20 @@ func (t *caller) warn(format string, args ...any) {
 	fmt.Fprintf(t.ios.Stderr, "warning: %s\n", term.Plain(fmt.Sprintf(format, args...)))
 }
 
-// passVariables exports the caller's variables for a Slurm script, and names those that matter to a
-// submission but do not reach it. It also filters the variables that r already exports.
+// passVariables exports the caller's variables, or those that a Slurm script selects. It also
+// filters the variables that r already exports.
 func (t *caller) passVariables(r *api.AddRequest, h submittedCommand) {
 	if h.spec == nil {
 		return
 	}
-	offered := map[string]string{}
-	var lost []string
+	var export sbatch.Export
 	if h.spec.Sbatch {
-		export := cmp.Or(sbatch.Export(t.variables["SBATCH_EXPORT"]), sbatch.Parse(h.spec.Script).Export)
-		offered = export.Values()
-		for name, value := range t.variables {
-			if export.Passes(name) {
-				offered[name] = value
-			}
-		}
-	} else {
-		lost = t.relevant(r, h)
-		if value := t.variables["PYTHONNOUSERSITE"]; value != "" { // see warnUserSite
-			offered["PYTHONNOUSERSITE"] = value
+		export = cmp.Or(sbatch.Export(t.variables["SBATCH_EXPORT"]), sbatch.Parse(h.spec.Script).Export)
+	}
+	offered := export.Values()
+	for name, value := range t.variables {
+		if export.Passes(name) && !t.isForeign(name, h.spec) {
+			offered[name] = value
 		}
 	}
 	for name, value := range r.Exported {
@@ -117,109 +118,137 @@ func (t *caller) passVariables(r *api.AddRequest, h submittedCommand) {
 		}
 		offered[name] = value
 	}
-	var withheld []string
-	r.Exported, withheld = t.exportable(offered, h.spec.Image != "")
-	lost = append(lost, withheld...)
-	slices.Sort(lost)
-
-	secrets := sync.OnceValue(func() []api.ReceivedSecret { return t.secrets(h.spec.Project) })
-	var plain, credentials, parts []string
-	for _, name := range slices.Compact(lost) {
-		_, set := h.spec.Env[name]
-		switch {
-		case set || r.Env[name]+r.Exported[name] != "":
-		case !isCredential(name, cmp.Or(offered[name], t.variables[name])):
-			plain = append(plain, name)
-		case !slices.ContainsFunc(secrets(), func(s api.ReceivedSecret) bool { return s.Name == name }):
-			credentials = append(credentials, name)
+	if search, ok := offered["PATH"]; ok { // the run activates its environments itself
+		active := append(activeEnvironments(), offered["CONDA_PREFIX"])
+		isActive := func(dir string) bool {
+			return filepath.Base(dir) == "bin" && slices.Contains(active, filepath.Dir(dir))
 		}
+		offered["PATH"] = strings.Join(slices.DeleteFunc(filepath.SplitList(search), isActive), ":")
 	}
-	if len(plain) > 0 {
-		parts = append(parts, fmt.Sprintf(`%s (to pass one: --env %s="$%[2]s")`, strings.Join(plain, ", "), plain[0]))
-	}
-	if len(credentials) > 0 {
-		parts = append(parts, fmt.Sprintf("the credentials %s (to store one: cvlab secret set %s)", strings.Join(credentials, ", "), credentials[0]))
-	}
-	if len(parts) > 0 {
-		t.warn("variables of this terminal that are not passed to the run: %s", strings.Join(parts, "; "))
-	}
+	maps.DeleteFunc(offered, func(name, _ string) bool {
+		_, inSpec := h.spec.Env[name]
+		_, inRequest := r.Env[name]
+		return inSpec || inRequest || matches(tiedVariables, name)
+	})
+	r.Exported = t.exportable(offered)
 }
 
-// exportable returns the variables that a run may get, and the names of the others that the user
-// might miss. The largest ones are the first to exceed the size limit.
-func (t *caller) exportable(offered map[string]string, image bool) (exported map[string]string, withheld []string) {
+// isForeign reports whether a variable would be wrong for a run because of where it comes from.
+func (t *caller) isForeign(name string, s *fsm.Spec) bool {
+	namesEnvironment := func(dir string) bool { return strings.Contains(t.variables[name], dir) }
+	switch {
+	case t.variables["CVLAB_EXPERIMENT"] != "" && matches(runVariables, name):
+	case matches(laptopVariables, name) && !t.onMachine():
+	case s.Image != "" && (matches(softwareVariables, name) || slices.ContainsFunc(activeEnvironments(), namesEnvironment)):
+	default:
+		return false
+	}
+	return true
+}
+
+// exportable returns the variables that a run may get, and records the others. The largest ones are
+// the first to exceed the size limit.
+func (t *caller) exportable(offered map[string]string) map[string]string {
 	names := slices.Sorted(maps.Keys(offered))
 	slices.SortStableFunc(names, func(a, b string) int { return len(offered[a]) - len(offered[b]) })
-	exported = map[string]string{}
+	exported := map[string]string{}
+	t.withheld = map[string]fsm.LeftCause{}
 	room := spec.MaxExported
 	identifier := regexp.MustCompile(`^[A-Za-z_]\w*$`)
+	ownSecrets := strings.Fields(t.variables["CVLAB_SECRETS"]) // of the run that submits
 	for _, name := range names {
 		value := offered[name]
-		foreign := image || !t.onMachine()
-		size := len(name) + len(value) + 2
-		switch {
-		case matches(tiedVariables, name) || !identifier.MatchString(name) || (foreign && matches("PATH", name)):
-		case isCredential(name, value) || !utf8.ValidString(value) || size > room, foreign && value == t.variables[name] && isLocalPath(value):
-			withheld = append(withheld, name)
-		case name == "PATH": // the run activates its environments itself
-			dirs := slices.DeleteFunc(filepath.SplitList(value), func(dir string) bool { return environmentOf(filepath.Join(dir, "python")) != "" })
-			exported[name] = strings.Join(dirs, ":")
-			room -= size
+		if filepath.IsAbs(value) {
+			value = ship.OnMachines(value)
+		}
+		switch size := len(name) + len(value) + 2; {
+		case !identifier.MatchString(name):
+		case isCredential(name, value) || slices.Contains(ownSecrets, name):
+			t.withheld[name] = fsm.LeftSecret
+		case !utf8.ValidString(value) || size > room:
+			t.withheld[name] = fsm.LeftValue
 		default:
 			exported[name] = value
 			room -= size
 		}
 	}
-	return exported, withheld
+	return exported
 }
 
-// isLocalPath reports whether a value lists a file of this computer outside the current directory.
-func isLocalPath(value string) bool {
-	return slices.ContainsFunc(filepath.SplitList(value), func(name string) bool {
-		if !filepath.IsAbs(name) || strings.HasPrefix(name, "//") {
-			return false
-		}
-		_, err := os.Stat(name)
-		return err == nil && !contains(".", name)
-	})
-}
-
-// relevant returns the caller's variables that a submission probably reads, except those that the
-// run sets in the same way.
-func (t *caller) relevant(r *api.AddRequest, h submittedCommand) (names []string) {
+// noteVariables records which of the variables of passVariables the command and its sources read,
+// and warns of those that the run does not get.
+func (t *caller) noteVariables(r *api.AddRequest, h submittedCommand, sources []ship.Source) {
+	if h.spec == nil {
+		return
+	}
+	r.Terminal = cmp.Or(r.Terminal, &fsm.Terminal{})
+	r.Terminal.Variables = nil
 	texts := slices.Concat(shellScripts(r, h), h.words, []string{h.text})
 	for _, file := range h.scripts() {
 		texts = append(texts, head(file, maxScript))
 	}
-	read := map[string]bool{}
-	for _, m := range regexp.MustCompile(`(?:(?:environ(?:\.get|\.setdefault)?|getenv)[\[(]\s*["']|\$\{?(?:oc\.env:)?)(\w+)`).FindAllStringSubmatch(strings.Join(texts, "\n"), -1) {
-		read[m[1]] = true
+	for _, source := range sources {
+		texts = append(texts, source.Text)
 	}
-	for name, value := range t.variables {
-		mayBeRead := read[name] || matches(relevantVariables, name)
-		if value != "" && name != "PATH" && mayBeRead && !matches(tiedVariables, name) && !t.follows(name, r) {
-			names = append(names, name)
+	text := pathref.WithoutComments(strings.Join(texts, "\n"))
+	read := readVariables(text)
+	secrets := sync.OnceValue(func() []api.ReceivedSecret { return t.secrets(h.spec.Project) })
+	left := map[fsm.LeftCause][]string{}
+	for _, name := range slices.Sorted(maps.Keys(t.withheld)) {
+		cause := t.withheld[name]
+		isNeeded := read[name] || (cause == fsm.LeftSecret && needsCredential(text, name))
+		if isNeeded && !hasSecret(secrets(), name) {
+			r.Terminal.Left = append(r.Terminal.Left, fsm.LeftBehind{Name: name, Cause: cause})
+			left[cause] = append(left[cause], name)
 		}
 	}
-	return names
+	for _, name := range slices.Sorted(maps.Keys(r.Exported)) {
+		switch {
+		case !read[name] || matches(softwareVariables+" PYTHONPATH", name):
+		case hasSecret(secrets(), name): // it takes precedence, and readers must not see its value
+			delete(r.Exported, name)
+		default:
+			r.Terminal.Variables = append(r.Terminal.Variables, name)
+		}
+	}
+	if names := left[fsm.LeftSecret]; len(names) > 0 {
+		t.warn("the run may need the credentials %s, which stay in this terminal; to store one: cvlab secret set %s", strings.Join(names, ", "), names[0])
+	}
+	if names := left[fsm.LeftValue]; len(names) > 0 {
+		t.warn("the values of %s are too large or not UTF-8, so the run does not get them; pass them in a file", strings.Join(names, ", "))
+	}
 }
 
-// follows reports whether a variable comes from /etc/environment, or from the activation of one of
-// a request's environments.
-func (t *caller) follows(name string, r *api.AddRequest) bool {
-	assignment := regexp.MustCompile(`(?m)^[^#\n]*\b` + regexp.QuoteMeta(name) + `(?:=|"\s*:)(.*)`)
-	sets := func(file string) bool {
-		return slices.ContainsFunc(assignment.FindAllStringSubmatch(head(file, maxScript), -1), func(m []string) bool {
-			return strings.Contains(m[1], t.variables[name]) || strings.ContainsAny(m[1], `$\`) // or computes it
-		})
-	}
-	for _, dir := range append([]string{r.Environment}, r.ActiveEnvironments...) {
-		files, _ := fs.Glob(os.DirFS(dir), "etc/conda/[ae]*.d/*") // activate.d and env_vars.d
-		if slices.ContainsFunc(append(files, "conda-meta/state", "bin/activate"), func(file string) bool { return dir != "" && sets(filepath.Join(dir, file)) }) {
-			return true
+func hasSecret(secrets []api.ReceivedSecret, name string) bool {
+	return slices.ContainsFunc(secrets, func(s api.ReceivedSecret) bool { return s.Name == name })
+}
+
+// readVariables returns the names that Python, a shell or Hydra reads in a text. Each pattern begins
+// with a literal, which makes the search of a large project fast.
+func readVariables(text string) map[string]bool {
+	read := map[string]bool{}
+	for _, pattern := range []string{`env(?:iron(?:\.get|\.setdefault)?)?[\[(]\s*["'](\w+)`, `\$\{?(?:oc\.env:)?(\w+)`} {
+		for _, m := range regexp.MustCompile(pattern).FindAllStringSubmatch(text, -1) {
+			read[m[1]] = true
 		}
 	}
-	return sets("/etc/environment") && t.onMachine()
+	return read
+}
+
+// needsCredential reports whether a text uses the library that reads a credential by itself, as
+// wandb reads WANDB_API_KEY.
+func needsCredential(text, name string) bool {
+	library, _, _ := strings.Cut(strings.ToLower(name), "_")
+	signs := []string{"import " + library, "from " + library}
+	switch {
+	case matches("*_PROXY", name):
+		return true
+	case matches("HF_* HUGGING*", name):
+		signs = []string{"from_pretrained", "load_dataset", "huggingface_hub"}
+	case library == "wandb":
+		signs = []string{"wandb", "Wandb"}
+	}
+	return slices.ContainsFunc(signs, func(sign string) bool { return strings.Contains(text, sign) })
 }
 
 // warnUserSite names the packages that the innermost of the snapshotted environments imports from

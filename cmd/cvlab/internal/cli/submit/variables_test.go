@@ -9,7 +9,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -19,14 +21,13 @@ func TestPassVariables(t *testing.T) {
 	t.Chdir(t.TempDir())
 	t.Setenv("HOME", home)
 	t.Setenv("PYTHONNOUSERSITE", "")
+	t.Setenv("CONDA_PREFIX", env)
 	for name, text := range (vars{
-		env + "/conda-meta/state":                                `{"env_vars": {"HF_HOME": "/hub", "HF_HUB_OFFLINE": "0"}}`,
-		env + "/etc/conda/activate.d/cuda.sh":                    "# NCCL_DEBUG=INFO\nexport CUDA_HOME=$CONDA_PREFIX",
+		env + "/conda-meta/history":                              "",
 		env + "/lib/python3.12/site-packages/twice.py":           "",
 		home + "/.local/lib/python3.12/site-packages/twice.py":   "",
 		home + "/.local/lib/python3.12/site-packages/extra/x.py": "",
 		home + "/.local/lib/python3.9/site-packages/old.py":      "",
-		"train.py": `os.environ.get("FOLD")`,
 	}) {
 		if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
 			t.Fatal(err)
@@ -38,41 +39,69 @@ func TestPassVariables(t *testing.T) {
 	job := func(option string) api.AddRequest {
 		return api.AddRequest{Sbatch: true, Script: "#!/bin/sh\n#SBATCH " + option + "\ntrue\n"}
 	}
+	train := []string{"python", "train.py"}
 	for name, c := range map[string]struct {
 		request    api.AddRequest
 		laptop     bool
 		have, want vars
-		warning    string
 	}{
 		"all":         {request: job("-N1"), have: vars{"A": "{x}\n", "HOME": "/h", "CVLAB_TOKEN": "t", "RANK": "1", "BASH_FUNC_f%%": "", "PATH": env + "/bin:/tools"}, want: vars{"A": "{x}\n", "PATH": "/tools"}},
-		"none":        {request: job("--export=NONE"), have: vars{"A": "1", "HF_TOKEN": "hf_12345678"}},
+		"none":        {request: job("--export=NONE"), have: vars{"A": "1"}},
 		"list":        {request: job("--export=A,B=2"), have: vars{"A": "1", "B": "1", "C": "1"}, want: vars{"A": "1", "B": "2"}},
-		"unfit":       {request: job("-N1"), have: vars{"A": "1", "BIG": strings.Repeat("x ", 40_000), "ODD": "\xff"}, want: vars{"A": "1"}, warning: ": BIG, ODD ("},
-		"credentials": {request: job("-N1"), have: vars{"HF_TOKEN": "hf_12345678", "STORED_TOKEN": "x12345678", "https_proxy": "a:b@proxy", "DB_PASSWORD": "horsebattery"}, warning: ": the credentials DB_PASSWORD, HF_TOKEN, https_proxy ("},
-		"laptop":      {request: job("-N1"), laptop: true, have: vars{"DATA": "/only/there", "JAVA_HOME": home, "Path": "x"}, want: vars{"DATA": "/only/there"}, warning: ": JAVA_HOME ("},
-		"command": {
-			request: api.AddRequest{Command: []string{"python", "train.py"}, Environment: env, Env: vars{"TF_X": ""}},
-			have:    vars{"FOLD": "3", "EDITOR": "vi", "NCCL_DEBUG": "INFO", "HF_HOME": "/hub", "HF_HUB_OFFLINE": "1", "CUDA_HOME": env, "TF_X": "1", "CUDA_VISIBLE_DEVICES": "0"},
-			warning: ": FOLD, HF_HUB_OFFLINE, NCCL_DEBUG (",
+		"unfit":       {request: job("-N1"), have: vars{"A": "1", "BIG": strings.Repeat("x ", 40_000), "ODD": "\xff"}, want: vars{"A": "1"}},
+		"credentials": {request: job("-N1"), have: vars{"HF_TOKEN": "hf_12345678", "https_proxy": "a:b@proxy", "DB_PASSWORD": "horsebattery"}},
+		"laptop":      {request: job("-N1"), laptop: true, have: vars{"DATA": "/only/there", "http_proxy": "office", "Path": "x"}, want: vars{"DATA": "/only/there"}},
+		"command":     {request: api.AddRequest{Command: train, Env: vars{"TF_X": ""}}, have: vars{"FOLD": "3", "TF_X": "1", "CUDA_VISIBLE_DEVICES": "0"}, want: vars{"FOLD": "3"}},
+		"image":       {request: api.AddRequest{Command: train, Image: "box"}, have: vars{"FOLD": "3", "PATH": "/tools", "LD_LIBRARY_PATH": "/lib", "CC": env + "/bin/gcc"}, want: vars{"FOLD": "3"}},
+		"from a run": {
+			request: api.AddRequest{Command: train},
+			have:    vars{"CVLAB_EXPERIMENT": "7", "CVLAB_SECRETS": "BUCKET", "BUCKET": "b", "FOLD": "3", "OMP_NUM_THREADS": "8", "PATH": "/run/7/bin"},
+			want:    vars{"FOLD": "3"},
 		},
 	} {
-		var out strings.Builder
-		here := &caller{
-			ios: &term.IO{Stderr: &out}, variables: c.have, onMachine: func() bool { return !c.laptop },
-			secrets: func(string) []api.ReceivedSecret { return []api.ReceivedSecret{{Name: "STORED_TOKEN"}} },
-		}
+		here := &caller{variables: c.have, onMachine: func() bool { return !c.laptop }}
 		here.passVariables(&c.request, lookHere(c.request))
 		if diff := cmp.Diff(c.want, c.request.Exported, cmpopts.EquateEmpty()); diff != "" {
 			t.Errorf("%s (-want +exported):\n%s", name, diff)
-		}
-		if !strings.Contains(out.String(), c.warning) || (c.warning == "" && out.Len() > 0) {
-			t.Errorf("%s: printed %q, want %q", name, &out, c.warning)
 		}
 	}
 	var out strings.Builder
 	(&caller{ios: &term.IO{Stderr: &out}}).warnUserSite([]string{env})
 	if !strings.Contains(out.String(), ": twice, extra;") {
 		t.Errorf("the warning about user packages is %q", &out)
+	}
+}
+
+func TestNoteVariables(t *testing.T) {
+	t.Chdir(t.TempDir())
+	var out strings.Builder
+	here := &caller{
+		ios: &term.IO{Stderr: &out}, onMachine: func() bool { return true },
+		secrets: func(string) []api.ReceivedSecret {
+			return []api.ReceivedSecret{{Name: "STORED_TOKEN"}, {Name: "BUCKET"}}
+		},
+		variables: map[string]string{
+			"FOLD": "3", "SEED": "1", "ROOT": "/data", "EDITOR": "vi", "OLD": "1", "LD_LIBRARY_PATH": "/lib", "ODD": "\xff", "BUCKET": "b",
+			"DB_PASSWORD": "horsebattery", "STORED_TOKEN": "x12345678", "GITHUB_TOKEN": "x12345678", "HF_TOKEN": "hf_12345678", "WANDB_API_KEY": "x12345678",
+		},
+	}
+	r := api.AddRequest{Command: []string{"sh", "-c", `LD_LIBRARY_PATH=.:$LD_LIBRARY_PATH train "$FOLD"`}}
+	here.passVariables(&r, lookHere(r))
+	here.noteVariables(&r, lookHere(r), []ship.Source{
+		{Name: "lib/util.py", Text: "os.environ.get(\n'SEED'), os.getenv('ODD'), environ['DB_PASSWORD'], getenv('STORED_TOKEN'), getenv('BUCKET')\n# getenv('OLD')"},
+		{Name: "conf/data.yaml", Text: "root: ${oc.env:ROOT,data}"},
+		// karpathy/nanoGPT leaves it to the libraries to read their credentials.
+		{Name: "train.py", Text: "    import wandb\nmodel_hf = GPT2LMHeadModel.from_pretrained(model_type)"},
+	})
+	want := &fsm.Terminal{Variables: []string{"FOLD", "ROOT", "SEED"}, Left: []fsm.LeftBehind{
+		{Name: "DB_PASSWORD", Cause: fsm.LeftSecret}, {Name: "HF_TOKEN", Cause: fsm.LeftSecret},
+		{Name: "ODD", Cause: fsm.LeftValue}, {Name: "WANDB_API_KEY", Cause: fsm.LeftSecret},
+	}}
+	if diff := cmp.Diff(want, r.Terminal); diff != "" || r.Exported["BUCKET"] != "" {
+		t.Errorf("exported %v (-want +noted):\n%s", r.Exported, diff)
+	}
+	if !strings.Contains(out.String(), "cvlab secret set DB_PASSWORD") || !strings.Contains(out.String(), "values of ODD") {
+		t.Errorf("printed %q", &out)
 	}
 }
 
