@@ -174,7 +174,7 @@ func (c *Retry) apply(t *tx) Result {
 				return why
 			}
 		}
-		t.dropLostCopies(e)
+		t.renewData(e)
 		if why := t.view().BlockedByData(e); !why.IsZero() && !waits && t.meta.version() >= Version18 {
 			return why
 		}

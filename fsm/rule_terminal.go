@@ -120,18 +120,24 @@ func (t *tx) assignCopies(e *Experiment, node string) message.Message {
 	return message.Message{}
 }
 
-// dropLostCopies lets a retry read the current data if nothing has what the run began with.
-func (t *tx) dropLostCopies(e *Experiment) {
+// renewData lets a retry read the current data, unless a machine has what the run began with.
+func (t *tx) renewData(e *Experiment) {
 	isLost := func(in Input) bool { return !t.view().Unavailable(in).IsZero() }
 	if e.Copies != nil && slices.ContainsFunc(e.Copies.Inputs, isLost) {
 		e.Copies = nil
+	}
+	if e.Copies == nil {
+		t.noteChanged(t.view().Spec(e).Terminal)
 	}
 }
 
 // noteChanged makes the scans of a terminal's directories out of date.
 func (t *tx) noteChanged(changed *Terminal) {
+	if changed == nil || len(changed.Directories) == 0 {
+		return
+	}
 	for _, old := range slices.Collect(t.view().BatchesWithInputs()) {
-		if changed.shares(old.Spec.Terminal) {
+		if old.Scan.Changed != t.index && changed.shares(old.Spec.Terminal) {
 			b := *old
 			b.Scan.Changed = t.index
 			t.put(&b)

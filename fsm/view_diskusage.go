@@ -166,7 +166,8 @@ func (v View) treeDisk(without map[string]int, add func(t *Tree, bytes uint64)) 
 		if n := without[t.ID]; n > 0 && n == v.treeUses.get(t.ID).kept && t.Kind == TreeEnvironment && !t.KeepUntil.After(v.Time()) {
 			continue
 		}
-		if slices.ContainsFunc(t.Holders, func(h Holder) bool { return h.State == HolderComplete && !h.Original }) {
+		// Nobody has asked for the copies of a directory, or can delete them.
+		if !t.IsDirectory() && slices.ContainsFunc(t.Holders, func(h Holder) bool { return h.State == HolderComplete && !h.Original }) {
 			copied = append(copied, t)
 		}
 	}

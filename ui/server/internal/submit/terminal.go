@@ -61,6 +61,9 @@ func inheritedTerminal(v fsm.View, user string, e *fsm.Experiment, s *fsm.Spec) 
 		return nil
 	}
 	t := *old
+	if s.Terminal != nil { // see inheritExported
+		t.Variables = s.Terminal.Variables
+	}
 	t.Borrowed = old.Borrowed || e.User != user
 	// The request's own choices replace what was found.
 	t.Directories = slices.DeleteFunc(slices.Clone(t.Directories), func(d fsm.Directory) bool {
