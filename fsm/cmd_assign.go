@@ -27,9 +27,6 @@ type Assign struct {
 	Overtook bool `json:"overtook,omitempty" since:"17"`
 	// Point has the values for a trial of a search that has none yet.
 	Point Point `json:"point,omitempty" since:"8"`
-	// Waived lists the optional trees that too few machines can get. The attempt may start without
-	// these, and no others.
-	Waived []string `json:"waived,omitempty" since:"20"`
 }
 
 // Kind implements Command.
@@ -98,7 +95,7 @@ func (c *Assign) apply(t *tx) Result {
 	a := &Attempt{
 		Token: Token{RecoveryEpoch: t.meta.Epoch, Index: t.index}, Experiment: e.ID, Number: t.view().nextNumber(e),
 		Node: c.Node, GPUs: c.GPUs, State: AttemptAssigned, AssignedAt: t.now, Lease: c.Lease, RunAs: t.runAs(e.User),
-		Backfill: c.Backfill, Share: c.Share, Borrowed: c.Borrowed, Overtook: c.Overtook, Waived: c.Waived,
+		Backfill: c.Backfill, Share: c.Share, Borrowed: c.Borrowed, Overtook: c.Overtook,
 	}
 	if len(slots) > 1 {
 		for _, s := range slots {

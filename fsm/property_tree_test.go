@@ -150,7 +150,6 @@ func treeCommands() map[string]fsm.Command {
 	submit.Spec.LocalData = []string{"/mnt/scans"}
 	submit.Spec.Inputs = []fsm.Input{{Tree: tree.ID, Kind: fsm.TreeDataset, Dataset: pets, Version: 2, Path: "data/pets", Sub: "train", Hub: fsm.HubTorch, Optional: true}}
 	all := map[string]fsm.Command{"submit-inputs": submit, "update-platform": &fsm.Update{Node: fsm.Node{ID: "a", Name: "gpu1", Platform: platform}}}
-	all["assign-waived"] = &fsm.Assign{Experiment: 7, Node: "a", Waived: []string{tree.ID}}
 	for _, c := range []fsm.Command{
 		&fsm.RegisterTree{Tree: tree, Node: "a", Original: "/data"},
 		&fsm.WantTree{Tree: tree.ID, Nodes: []string{"b"}, Requested: true, Admin: true},

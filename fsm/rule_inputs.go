@@ -46,7 +46,7 @@ func (t *tx) claimInputs(s *Spec) Result {
 }
 
 // MissingInput returns the first required dataset that is not complete on a machine, or nil.
-// Environments are left to the planner: a run falls back to what the machine has.
+// Environments are left to the planner and the worker.
 func (v View) MissingInput(s *Spec, node string) *Input {
 	for i := range s.Inputs {
 		if in := &s.Inputs[i]; in.Kind == TreeDataset && !in.Optional && !v.trees.get(in.Tree).CompleteOn(node) {

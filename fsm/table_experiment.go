@@ -326,10 +326,9 @@ type Attempt struct {
 	Evidence message.Message `json:"evidence,omitzero"`
 	// Written is as in Finish, for all its machines.
 	Written []Written `json:"written,omitempty"`
-	// Borrowed, Overtook and Waived are as in Assign.
-	Borrowed bool     `json:"borrowed,omitempty"`
-	Overtook bool     `json:"overtook,omitempty"`
-	Waived   []string `json:"waived,omitempty"`
+	// Borrowed and Overtook are as in Assign.
+	Borrowed bool `json:"borrowed,omitempty"`
+	Overtook bool `json:"overtook,omitempty"`
 	// High and Discounted specify that fair share charges it at HighRate and at ResumableRate.
 	// Proven is set if it has published a checkpoint, or its program was seen to resume.
 	High       bool `json:"high,omitempty"`

@@ -169,7 +169,8 @@ type Input struct {
 	Sub string `json:"sub,omitempty"`
 	// Hub is the dataset's.
 	Hub string `json:"hub,omitempty"`
-	// Optional is set if machines without the tree may run the experiment too.
+	// Optional is set on a snapshot that a run may not have used: a kit copy's, or one submitted by
+	// a release that started runs without their snapshots. Planner and worker ignore it.
 	Optional bool `json:"optional,omitempty"`
 	// Latest is set until UseLatest, if the run is to get what the original holds at its submission.
 	Latest bool `json:"latest,omitempty" since:"20"`

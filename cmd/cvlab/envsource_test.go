@@ -5,6 +5,7 @@ package main
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
@@ -45,4 +46,28 @@ func TestASubmissionNamesTheMachineOfItsEnvironment(t *testing.T) {
 	first.kill()
 	sh(`run -f --project vision -- trainer again`, "m1 does not respond, so the snapshot of m1:~/env", "trained again")
 	sh(`! run --python m1:~/other -- trainer`, "no machine that is online holds")
+}
+
+func TestARunWaitsForTheSourceOfItsEnvironment(t *testing.T) {
+	needs.Slow(t)
+	t.Parallel()
+	noRoom := map[string][]string{"m3": {"--cache-size", "3MiB"}} // or it would become a second source
+	l := environmentLab{privateDisks: newPrivateDisksWith(t, diskOptions{ordinary: true, args: []string{"--cpu-slots", "1"}, argsOf: noRoom})}
+	source := l.machines[0]
+	target := l.machines[1]
+	const install = `mkdir -p env/bin env/conda-meta; head -c 4000000 /dev/urandom > env/weights
+		printf '#!/bin/sh\necho "trained with %s"\n' "$VERSION" > env/bin/trainer; chmod +x env/bin/trainer`
+	l.mustOn(source, install, "VERSION=the snapshot")
+	l.mustOn(target, install, "VERSION=the machine's own")
+
+	target.kill()
+	id := word(l.idIn(l.mustOn(source, "cvlab run --gpus 0 --device m2 --python m1:~/env -- trainer")))
+	source.kill()
+	target.restart()
+	l.eventually(time.Minute, "the run to wait for m1", func() bool {
+		why, _ := l.shellOn(target, "cvlab why "+id)
+		return strings.Contains(why, "while m1 is offline") && strings.Contains(why, "cvlab rerun "+id+" --current")
+	})
+	source.restart()
+	l.expect("the output", l.mustOn(target, "cvlab logs -f "+id), "trained with the snapshot")
 }

@@ -232,8 +232,11 @@ func TestSnapshotsNeverStopASubmission(t *testing.T) {
 
 	// A program's environment travels without being active.
 	l.sh(`deactivate; cvlab run -f --device m2 --gpus 0 -- "$env/bin/python" train.py`, "result m2", "writable True")
-	// The only machine that may run the script cannot load the environment, so it runs without.
-	l.sh(`echo 'echo "ran in [$VIRTUAL_ENV]"' > job.sh; cvlab run -f --device m3 --gpus 0 -- sh job.sh`, "/venv (", "m3 has no copy of the snapshot", "ran in []")
+	// The only machine that may run the script cannot load the environment, so the run waits.
+	id := word(l.idIn(l.sh(`echo 'echo "ran in [$VIRTUAL_ENV]"' > job.sh; cvlab run --device m3 --gpus 0 -- sh job.sh`, "/venv (")))
+	l.sh("cvlab why "+id, "has glibc 2.3", "cvlab rerun "+id+" --python "+l.local+"/venv")
+	l.mustOn(l.machines[2], createVenv)
+	l.sh("cvlab cancel "+id+"; cvlab rerun -f "+id+` --python "$env"`, "ran in ["+l.local+"/venv]")
 }
 
 func TestAScriptActivatesACondaEnvironment(t *testing.T) {

@@ -248,6 +248,7 @@ func TestTheCatalogueIsWhatTheProgramSays(t *testing.T) {
 	for _, code := range []string{
 		"exit.traceback", "layer.kept", "api.secret_set_short", "api.code_all_private", "api.copy_config", "api.environment_private",
 		"api.preempt_backfill", "api.preempt_option", "resume.may_be_paused", "resume.hint_may_be_paused",
+		"environment.not_copied", "plan.lacks_without_copy",
 	} {
 		said[code] = true
 	}

@@ -58,6 +58,33 @@ func (ex *explainer) hints(in Input, queue []*fsm.Queued, o outcome) (hints []me
 	return hints
 }
 
+// snapshotHints returns the commands that replace an experiment if too few machines can get or use
+// its environment snapshots.
+func (ex *explainer) snapshotHints(n *need, e *fsm.Experiment, matches []match) []message.Message {
+	if n.inputs == nil || n.kitCopy { // the user has not chosen a kit copy's environment
+		return nil
+	}
+	snapshots := slices.DeleteFunc(slices.Clone(n.inputs.trees), func(in input) bool { return in.spec.Kind != fsm.TreeEnvironment })
+	eligible := 0
+	isBlocked := false
+	for _, v := range matches {
+		blocks := func(in input) bool {
+			cannotGet := !ex.s.copies.holds(v.machine, in.locatedTree) && !ex.s.copies.obstacles([]input{in}, v.machine).IsZero()
+			return cannotGet || !incompatible(in.Tree, v.Node, n.gpus > 0).IsZero()
+		}
+		if v.eligible() {
+			eligible++
+		} else if v.lacking == unable && slices.ContainsFunc(snapshots, blocks) {
+			isBlocked = true
+		}
+	}
+	if !isBlocked || eligible >= n.nodes {
+		return nil
+	}
+	innermost := snapshots[len(snapshots)-1].spec.Path
+	return []message.Message{message.New("plan.hint_snapshot", "experiment", e.ID, "path", cmdline.ShellWord(innermost))}
+}
+
 // directoryHints returns the commands that would let a need run on the machines that lack its local
 // data directories.
 func (ex *explainer) directoryHints(n *need, e *fsm.Experiment, matches []match) (hints []message.Message) {

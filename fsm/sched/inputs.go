@@ -15,8 +15,6 @@ type inputs struct {
 	// trees lists the datasets and environments that must be complete, each tree once.
 	trees       []input
 	directories []directory
-	// waived lists the optional inputs that too few machines can get.
-	waived []input
 	// denied is set if the user has lost access to a dataset.
 	denied message.Message
 	// terminal is nil unless the need has directories, and no copies of its own yet.
@@ -29,10 +27,6 @@ type input struct {
 	spec *fsm.Input
 	view string // the ViewKey, if the tree needs preparing
 }
-
-// isOptional reports whether a run can start without an input. Without its snapshot, a run uses the
-// environment that the machine has at the same path.
-func isOptional(in *fsm.Input) bool { return in.Optional || in.Kind == fsm.TreeEnvironment }
 
 // directory is a local data directory with its key in health reports.
 type directory struct {
@@ -50,13 +44,12 @@ func inputText(b *batch, spec *fsm.Spec) string {
 		parts = append(parts, strconv.FormatUint(b.id, 10))
 	}
 	for _, in := range spec.Inputs {
-		parts = append(parts, in.Tree, in.Dataset.Owner, in.Dataset.Name, in.Path, strconv.FormatBool(in.Optional))
+		parts = append(parts, in.Tree, in.Dataset.Owner, in.Dataset.Name, in.Path)
 	}
 	return strings.Join(append(parts, spec.LocalData...), "\x00")
 }
 
-// require adds a submission's inputs to a new need. An optional input is treated as required while
-// enough machines have it or can get it, so it decides where a run starts but never whether.
+// require adds a submission's inputs to a new need.
 func (s *survey) require(n *need, b *batch, spec *fsm.Spec) {
 	user := b.user
 	n.inputs = &inputs{denied: s.view.Denied(user, spec), terminal: s.terminalOf(b.id, spec)}
@@ -67,60 +60,18 @@ func (s *survey) require(n *need, b *batch, spec *fsm.Spec) {
 	for _, path := range spec.LocalData {
 		n.inputs.directories = append(n.inputs.directories, directory{path, Directory{user, path}.Key()})
 	}
-	for _, optional := range []bool{false, true} {
-		for i := range all {
-			given := &all[i]
-			st := s.copies.locate(given.Tree)
-			if isOptional(given) != optional || slices.ContainsFunc(n.inputs.trees, func(in input) bool { return in.locatedTree == st }) {
-				continue
-			}
-			in := input{locatedTree: st, name: given.Name(), spec: given}
-			if !s.prepared && NeedsPreparing(st.Tree) {
-				in.view = ViewKey(user, given.Tree)
-			}
-			if !optional || s.attainable(n, in) {
-				n.inputs.trees = append(n.inputs.trees, in)
-			} else {
-				n.inputs.waived = append(n.inputs.waived, in)
-			}
-		}
-	}
-}
-
-// mostFailures is the number of failed copies after which a machine no longer counts on getting an
-// optional input.
-const mostFailures = 2
-
-// attainable reports whether enough machines that suit a need have an optional input or can get it.
-func (s *survey) attainable(n *need, in input) bool {
-	// A machine that restarts or misses a few reports must not change what a run gets.
-	returns := func(m *machine) bool { return !m.online && m.quiet < s.limits.AvoidFor }
-	sourced := in.online || slices.ContainsFunc(in.offline, returns)
-	able := 0
-	for _, m := range s.machines {
-		if !incompatible(in.Tree, m.Node, n.gpus > 0).IsZero() {
+	for i := range all {
+		given := &all[i]
+		st := s.copies.locate(given.Tree)
+		if slices.ContainsFunc(n.inputs.trees, func(in input) bool { return in.locatedTree == st }) {
 			continue
 		}
-		if !s.copies.holds(m, in.locatedTree) {
-			h := in.Holder(m.ID)
-			if !sourced || (s.copies.backsOff(h) && h.Failures >= mostFailures) || s.copies.spaceOn(m, append(s.copies.missingOn(n, m), in)) > m.cacheRoom() {
-				continue
-			}
+		in := input{locatedTree: st, name: given.Name(), spec: given}
+		if !s.prepared && NeedsPreparing(st.Tree) {
+			in.view = ViewKey(user, given.Tree)
 		}
-		isRequested := n.node == "" || m.ID == n.nodeID
-		suits := returns(m) && !m.NoExec && !m.Draining && len(m.GPUs) >= n.gpus && isRequested
-		if !suits {
-			v := s.judge(n, m)
-			suits = v.eligible() || v.lacking == unchecked || v.lacking == unscanned || v.lacking == unanswered
-		}
-		if suits {
-			able++
-			if able == n.nodes {
-				return true
-			}
-		}
+		n.inputs.trees = append(n.inputs.trees, in)
 	}
-	return false
 }
 
 // shortage is the way in which a machine that has suitable slots lacks the inputs of a need.
@@ -144,14 +95,6 @@ func (ct *copyTracker) shortageOf(n *need, m *machine) (shortage, message.Messag
 	for _, in := range n.inputs.trees {
 		if why := incompatible(in.Tree, m.Node, n.gpus > 0); !why.IsZero() && n.uses(in, m) {
 			return unable, why
-		}
-	}
-	for _, in := range n.inputs.waived {
-		// Without its snapshot, the run would get the same environment from a shared directory.
-		if h := in.Holder(m.ID); in.CompleteOn(m.ID) && h.Original && n.uses(in, m) {
-			if why := IncompatibleAtPath(in.Tree, m.Node, n.node != "", n.gpus > 0); !why.IsZero() {
-				return unable, why
-			}
 		}
 	}
 	pending := ""
@@ -190,21 +133,6 @@ func (n *need) preparing(m *machine) *input {
 		}
 	}
 	return nil
-}
-
-// whyWaived returns the reason why a machine does not get a need's waived inputs, or the zero
-// message.
-func (ct *copyTracker) whyWaived(n *need, m *machine) message.Message {
-	missing := ct.missingOn(n, m)
-	for _, in := range n.inputs.waived {
-		if why := incompatible(in.Tree, m.Node, n.gpus > 0); !why.IsZero() {
-			return why
-		}
-		if !ct.holds(m, in.locatedTree) {
-			missing = append(missing, in)
-		}
-	}
-	return ct.obstacles(missing, m)
 }
 
 // obstacles returns the reason why some trees cannot all be copied to a machine now, or the zero
@@ -278,5 +206,5 @@ func (n *need) uses(in input, m *machine) bool {
 	if t := n.inputs.terminal; t != nil && in.spec.IsCopy() {
 		return t.inPlace != m.ID
 	}
-	return n.usesSnapshot(m) || in.Kind != fsm.TreeEnvironment
+	return n.usesSnapshot(m) || in.spec.Kind != fsm.TreeEnvironment
 }

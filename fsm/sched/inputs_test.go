@@ -94,8 +94,10 @@ func TestRunsStartOnlyWithTheirData(t *testing.T) {
 		for _, a := range plan.Assignments {
 			spec := view.Spec(view.Experiment(a.Experiment))
 			for _, s := range slots(a) {
-				if in := view.MissingInput(spec, s.Node); in != nil {
-					t.Fatalf("%+v starts without %s", a, in.Name())
+				for _, in := range spec.On(view.Node(s.Node)).Inputs {
+					if !view.Tree(in.Tree).CompleteOn(s.Node) {
+						t.Fatalf("%+v starts without %s", a, in.Name())
+					}
 				}
 				if len(spec.LocalData) > 0 && !w.health[s.Node].Inputs.Directories[sched.Directory{User: "ana", Path: "/local"}.Key()] {
 					t.Fatalf("%+v starts without its directory", a)

@@ -278,11 +278,6 @@ func (s *survey) judge(n *need, m *machine) match {
 	case n.inputs == nil:
 	case v.fits():
 		v.lacking, v.unfit = s.copies.shortageOf(n, m)
-	case v.obstacle == lacksPrerequisite:
-		// The run was tried there without its snapshot, so say why it had none.
-		if why := s.copies.whyWaived(n, m); !why.IsZero() {
-			v.unfit = message.New("plan.node_lacks", "reason", message.New("plan.lacks_without_copy", "cause", why, "reason", n.lacks[m.ID].Reason))
-		}
 	}
 	return v
 }

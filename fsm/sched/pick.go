@@ -322,11 +322,6 @@ func (pl *placer) take(q *fsm.Queued, n *need, on []match) Assignment {
 	pl.s.packed = pl.s.packed || r.share > 0
 	a := Assignment{Experiment: q.ID, Node: slots[0].Node, GPUs: slots[0].GPUs, Backfill: r.backfill, Share: r.share}
 	a.Others = append(a.Others, slots[1:]...)
-	if n.inputs != nil && pl.s.view.Version() >= fsm.Version20 {
-		for _, in := range n.inputs.waived {
-			a.Waived = append(a.Waived, in.spec.Tree)
-		}
-	}
 	return a
 }
 

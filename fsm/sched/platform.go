@@ -14,15 +14,6 @@ import (
 // version.
 const minorCompatible = 11
 
-// IncompatibleAtPath returns the reason why a run that has waived its snapshot must not use the
-// identical directory on a machine, or the zero message. A run that names its machine may.
-func IncompatibleAtPath(t *fsm.Tree, m *fsm.Node, named, gpu bool) message.Message {
-	if named {
-		return message.Message{}
-	}
-	return incompatible(t, m, gpu)
-}
-
 // incompatible returns the reason why a tree's programs cannot run on a machine, or the zero
 // message. Whatever is unknown on either side is allowed.
 func incompatible(t *fsm.Tree, m *fsm.Node, gpu bool) message.Message {

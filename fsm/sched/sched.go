@@ -133,19 +133,18 @@ type Assignment struct {
 	GPUs       []string `json:"gpus,omitempty"` // UUIDs; none means a CPU slot
 	// Others are the slots of the further ranks of a gang; Node and GPUs are rank 0's.
 	Others []fsm.Slot `json:"others,omitempty"`
-	// Backfill, Share, Borrowed, Overtook and Waived are as in fsm.Attempt.
+	// Backfill, Share, Borrowed and Overtook are as in fsm.Attempt.
 	Backfill fsm.Backfill `json:"backfill,omitempty"`
 	Share    uint64       `json:"share,omitempty"`
 	Borrowed bool         `json:"borrowed,omitempty"`
 	Overtook bool         `json:"overtook,omitempty"`
-	Waived   []string     `json:"waived,omitempty"`
 }
 
 // Command gives the assignment as a change of the state.
 func (a Assignment) Command(lease fsm.Duration) *fsm.Assign {
 	return &fsm.Assign{
 		Experiment: a.Experiment, Node: a.Node, GPUs: a.GPUs, Others: a.Others, Backfill: a.Backfill, Share: a.Share,
-		Borrowed: a.Borrowed, Overtook: a.Overtook, Waived: a.Waived, Lease: lease,
+		Borrowed: a.Borrowed, Overtook: a.Overtook, Lease: lease,
 	}
 }
 

@@ -89,9 +89,8 @@ type machine struct {
 	hasInstances bool
 	// tries is set while it runs something by which it is to show that it is well again.
 	tries bool
-	// online is set if it is heard often enough. quiet is how long it has not been heard.
+	// online is set if it is heard often enough.
 	online bool
-	quiet  time.Duration
 	inputs InputStatus
 	// incoming lists the copies that it is receiving.
 	incoming []*treeCopy
@@ -174,9 +173,7 @@ func surveyOf(in Input, skipFull bool) *survey {
 		h, heard := in.Health[n.ID]
 		m := &machine{Node: n, out: s.outOfService(n, h, heard), begins: h.Begins, cpu: h.CPU, reported: h.GPUs, inputs: h.Inputs, diskAdvice: h.DiskAdvice}
 		m.avoidOutside = settings.AvoidOutside
-		if m.online, m.quiet = heard && h.Heard <= s.limits.MaxHeard, h.Heard; !heard {
-			m.quiet = in.Leading
-		}
+		m.online = heard && h.Heard <= s.limits.MaxHeard
 		switch {
 		case heard && h.Heard > s.limits.MaxHeard:
 			m.silent = heardAgo(h)

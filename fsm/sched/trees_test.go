@@ -61,6 +61,7 @@ type treeStep struct {
 	Complete    *sched.Copy   `json:"complete"`
 	Adopt       *sched.Copy   `json:"adopt"` // the machine finds an identical directory
 	Fail        *sched.Copy   `json:"fail"`
+	Lose        *sched.Copy   `json:"lose"`
 }
 
 // change applies the step, and reports whether there was anything to apply.
@@ -86,6 +87,8 @@ func (st treeStep) change(w *world) bool {
 		w.report(st.Adopt.Node, &fsm.CompleteTree{Tree: st.Adopt.Tree, Node: st.Adopt.Node, Original: "/opt/" + st.Adopt.Tree})
 	case st.Fail != nil:
 		w.fail(*st.Fail)
+	case st.Lose != nil:
+		w.report(st.Lose.Node, &fsm.DropTree{Tree: st.Lose.Tree, Node: st.Lose.Node, Reason: fsm.DropLost})
 	default:
 		return false
 	}

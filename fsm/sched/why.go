@@ -147,7 +147,8 @@ func (ex *explainer) explain(e *fsm.Experiment, o outcome, planned []string, x *
 		x.Blocking, x.Start = ex.missingAllowance(o.over, n)
 		x.Line = ex.s.view.Position(e.ID)
 	case noSlot:
-		x.Copying, x.Hints = ex.copyingFor(e.ID), ex.directoryHints(n, e, matches)
+		x.Copying = ex.copyingFor(e.ID)
+		x.Hints = append(ex.directoryHints(n, e, matches), ex.snapshotHints(n, e, matches)...)
 		if x.Start = cmp.Or(n.awaitedServers(matches), ex.missingCopies(e.ID, n, matches, idle)); !x.Start.IsZero() {
 			return
 		}

@@ -128,11 +128,9 @@ func TestASharedEnvironmentIsCheckedLikeACopy(t *testing.T) {
 		return err == nil && strings.Contains(why.Sentence, "needs CUDA 13.0")
 	})
 	for a := range m.View().Attempts(id) {
-		if !a.Lacks && !a.Open() {
-			t.Errorf("an attempt ended as %s", a.Class)
-		}
+		t.Errorf("attempt %d was assigned", a.Number)
 	}
-	request.Device = "m2"
+	request.Environment = filepath.Join(dir, "env") // as why suggests
 	if added, err = m.Client().Add(t.Context(), request); err != nil {
 		t.Fatal(err)
 	}

@@ -21,20 +21,11 @@ func (noTrees) Use(context.Context, string) (*trees.Lease, error) {
 	return nil, errors.New("the source has changed")
 }
 
-// A machine can lose an environment between the plan and the start. A run that starts then gets
-// whatever is at its path.
-func TestARunStartsWithoutItsEnvironmentOnlyIfThePlannerWaivedIt(t *testing.T) {
+// A machine can lose an environment between the plan and the start. A run that started then would
+// get whatever is at its path, even if a release has stored its snapshot as optional.
+func TestARunNeverStartsWithoutItsEnvironment(t *testing.T) {
 	const tree = "env"
-	for name, c := range map[string]struct {
-		waived    []string
-		lostFirst bool
-		launches  int
-	}{
-		"lost before the assignment": {lostFirst: true},
-		"lost after the assignment":  {},
-		"another tree is waived":     {waived: []string{"other"}},
-		"waived":                     {waived: []string{tree}, lostFirst: true, launches: 1},
-	} {
+	for name, lostFirst := range map[string]bool{"lost before the assignment": true, "lost after the assignment": false} {
 		t.Run(name, func(t *testing.T) {
 			tell(t, func(t *testing.T, l *lab) {
 				l.adjust = func(o *Options) { o.Jobs.Trees = noTrees{} }
@@ -49,17 +40,14 @@ func TestARunStartsWithoutItsEnvironmentOnlyIfThePlannerWaivedIt(t *testing.T) {
 						t.Fatal(r.Message)
 					}
 				}
-				if c.lostFirst {
+				if lostFirst {
 					lose()
 				}
-				token := l.member.must(&fsm.Assign{Experiment: id, Node: here, Waived: c.waived}).Token
+				token := l.member.must(&fsm.Assign{Experiment: id, Node: here}).Token
 				lose()
 				l.orders <- l.member.order(token)
 				synctest.Wait()
-				l.wantLaunches(token, c.launches)
-				if c.launches > 0 {
-					return
-				}
+				l.wantLaunches(token, 0)
 				l.wantEnd(token, fsm.ClassNodeLost, "the source has changed")
 				if e := l.member.order(token).Experiment; e.Status != fsm.Pending {
 					t.Errorf("the run is %s, want it back in the queue", e.Status)

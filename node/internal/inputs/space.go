@@ -260,10 +260,10 @@ func awaitedOn(v fsm.View, node string) map[string]bool {
 			continue
 		}
 		seen[e.Batch] = true
-		spec := v.Spec(e)
+		spec := v.Spec(e).On(n)
 		absent := func(in fsm.Input) bool {
 			h := v.Tree(in.Tree).Holder(node)
-			return !in.Optional && (h == nil || h.State == fsm.HolderFailed)
+			return h == nil || h.State == fsm.HolderFailed
 		}
 		inputs := v.WithScan(e, spec)
 		if len(inputs) == 0 || !admits(v, n, spec) || slices.ContainsFunc(inputs, absent) {

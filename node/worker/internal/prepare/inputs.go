@@ -20,19 +20,18 @@ type heldTrees struct {
 	leases map[fsm.Token][]*trees.Lease
 }
 
-// holdInputs takes a lease on each input of an attempt until Release, and returns them by tree. An
-// optional input is left out only if the planner has waived it.
-func (p *Preparer) holdInputs(ctx context.Context, a *fsm.Attempt, inputs []fsm.Input) (map[string]*trees.Lease, error) {
+// holdInputs takes a lease on each input of an attempt until Release, and returns them by tree.
+func (p *Preparer) holdInputs(ctx context.Context, token fsm.Token, inputs []fsm.Input) (map[string]*trees.Lease, error) {
 	held := map[string]*trees.Lease{}
 	for _, in := range inputs {
 		if held[in.Tree] != nil {
 			continue
 		}
 		v := p.Replica.View()
-		// Before Version20, the only sign of a waiver is that the machine is not a holder.
-		waived := slices.Contains(a.Waived, in.Tree) || v.Version() < fsm.Version20
-		expected := !waived || v.Tree(in.Tree).CompleteOn(p.Replica.ID())
-		lease, err := p.hold(ctx, a.Token, in.Tree)
+		// Before Version20, the leader may assign a run to a machine that it knows to lack the
+		// snapshot. It would repeat that at once after a withdrawal.
+		expected := v.Version() >= fsm.Version20 || v.Tree(in.Tree).CompleteOn(p.Replica.ID())
+		lease, err := p.hold(ctx, token, in.Tree)
 		switch {
 		case err == nil:
 			held[in.Tree] = lease
@@ -40,7 +39,7 @@ func (p *Preparer) holdInputs(ctx context.Context, a *fsm.Attempt, inputs []fsm.
 			return held, context.Cause(ctx)
 		case expected && p.awaitUnlisted(ctx, in.Tree):
 			return held, outdated{message.Err("input.not_here", "input", in.Name(), "error", message.Of(err))}
-		case expected || !in.Optional:
+		default:
 			return held, hook.NotHere(message.Err("input.not_here", "input", in.Name(), "error", message.Of(err)))
 		}
 	}

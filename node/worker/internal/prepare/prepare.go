@@ -182,7 +182,7 @@ func (p *Preparer) prepare(ctx context.Context, r Request, person *account.Perso
 		if err := datasets.CheckLocalData(o); err != nil {
 			return res, err
 		}
-		if o.Trees, err = p.holdInputs(ctx, &o.Attempt, o.Spec.Inputs); err != nil {
+		if o.Trees, err = p.holdInputs(ctx, o.Attempt.Token, o.Spec.Inputs); err != nil {
 			return res, err
 		}
 	}

@@ -187,7 +187,7 @@ func addSnapshots(v fsm.View, user string, s *fsm.Spec, ids []string) error {
 			return pick.Unusable(message.New("input.snapshot_unknown", "tree", message.Clip(id, 80)))
 		}
 		s.Inputs = slices.DeleteFunc(s.Inputs, func(in fsm.Input) bool { return in.Kind == t.Kind && in.Path == t.Path })
-		s.Inputs = append(s.Inputs, fsm.Input{Tree: id, Kind: t.Kind, Path: t.Path, Optional: true})
+		s.Inputs = append(s.Inputs, fsm.Input{Tree: id, Kind: t.Kind, Path: t.Path})
 	}
 	return nil
 }

@@ -22,8 +22,8 @@ func listPackages(o hook.Request, job executor.Job, program string) string {
 		}
 	}
 	for _, in := range o.Spec.Inputs {
-		if held := o.Trees[in.Tree]; held != nil && in.Kind == fsm.TreeEnvironment {
-			add(held.Dir, in.Path, "an environment of the submission")
+		if in.Kind == fsm.TreeEnvironment {
+			add(o.Trees[in.Tree].Dir, in.Path, "an environment of the submission")
 		}
 	}
 	if text.Len() > 0 {

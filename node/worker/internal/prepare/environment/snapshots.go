@@ -9,10 +9,8 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/executor"
-	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/fsm/sched"
 	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/node/internal/envtree"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
@@ -51,25 +49,17 @@ func (h *Hook) provideSnapshots(ctx context.Context, o hook.Request) (snapshots,
 			continue
 		}
 		held := o.Trees[in.Tree]
-		if held == nil || held.Original {
-			if why := h.sharedButIncompatible(ctx, o, in); !why.IsZero() {
-				return s, h.unusable(in, &message.Error{Message: why})
-			}
-		}
-		switch {
-		case held == nil:
-			s.notes = append(s.notes, message.New("environment.not_copied", "node", h.NodeName, "directory", in.Path))
-		case held.Original:
+		if held.Original {
 			if why := h.protectOriginal(ctx, o, in, &s); why != nil {
 				s.notes = append(s.notes, h.inPlace(in, why))
 			}
-		default:
-			e, err := envtree.Inspect(held.Dir, in.Path)
-			if err != nil {
-				return s, h.unusable(in, err)
-			}
-			copies = append(copies, copied{e, in, held.Dir})
+			continue
 		}
+		e, err := envtree.Inspect(held.Dir, in.Path)
+		if err != nil {
+			return s, h.unusable(in, err)
+		}
+		copies = append(copies, copied{e, in, held.Dir})
 	}
 	if len(copies) == 0 {
 		return s, nil
@@ -112,30 +102,6 @@ func (h *Hook) inPlace(in fsm.Input, why error) message.Message {
 
 func (h *Hook) unusable(in fsm.Input, err error) error {
 	return hook.NotHere(message.Err("environment.unusable", "node", h.NodeName, "directory", in.Path, "error", err))
-}
-
-// sharedButIncompatible returns the reason why the job cannot use the directory at the path of a
-// snapshot, if that is the snapshot's source. The planner learns of a shared directory only after
-// the machine has compared its files, which may be after the assignment.
-func (h *Hook) sharedButIncompatible(ctx context.Context, o hook.Request, in fsm.Input) (why message.Message) {
-	if h.Replica.View().Tree(in.Tree) == nil { // the leader's order may overtake the log
-		h.Replica.AwaitAttempt(ctx, o.Attempt.Token)
-	}
-	v := h.Replica.View()
-	tree := v.Tree(in.Tree)
-	self := v.Node(h.Replica.ID())
-	if tree == nil || self == nil {
-		return why
-	}
-	if found := sched.IncompatibleAtPath(tree, self, o.Spec.Device.Node != "", len(o.Attempt.GPUs) > 0); !found.IsZero() {
-		_ = o.Job.Account.Try(func() error { // a directory that the job cannot read is not used
-			if localdata.HasMark(tree.Path, tree.Mark) {
-				why = found
-			}
-			return nil
-		})
-	}
-	return why
 }
 
 // add records the environments of a copy.

@@ -26,7 +26,7 @@ type Request struct {
 	Person     *account.Person // the account to run as; nil means the node's
 	Place      Placement
 	Rendezvous *Rendezvous
-	Trees      map[string]*trees.Lease // the inputs that this machine has, by tree
+	Trees      map[string]*trees.Lease // all of the spec's inputs, by tree
 	// Original is the experiment whose files a shell gets, or nil.
 	Original *fsm.Experiment
 
