@@ -282,6 +282,7 @@ func TestEnvironmentLifetime(t *testing.T) {
 	}
 	l.wantHolders("e1", "gone")
 	l.wantHolders("e2", "gone")
+	l.as("ana", &fsm.Retry{Experiments: ids[:1]}, "environment_gone")
 }
 
 func TestShippedCode(t *testing.T) {

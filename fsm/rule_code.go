@@ -42,13 +42,16 @@ func (t *tx) release(s *Spec) {
 }
 
 // cannotRunAgain returns the reason why a user's earlier submission can get no further attempts or
-// trials, or the zero message. A run whose environment snapshot is gone uses what its machine has.
+// trials, or the zero message.
 func (v View) cannotRunAgain(user string, id uint64, s *Spec) message.Message {
 	if v.CodeDeletedAt(s.Code) > 0 {
 		return message.New("state.code_deleted", "experiment", id)
 	}
+	needsSnapshots := v.Version() >= Version20 && !s.KitCopy
 	for _, in := range s.Inputs {
 		switch tree := v.trees.get(in.Tree); {
+		case in.Kind == TreeEnvironment && tree == nil && needsSnapshots:
+			return v.Unavailable(in)
 		case in.Kind != TreeDataset || in.Optional:
 		case tree == nil:
 			return v.Unavailable(in)

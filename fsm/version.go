@@ -90,7 +90,7 @@ import (
 //	   a node reports its account, which other users get only if that is allowed;
 //	   retention gives notice when a run that is read again loses a metric;
 //	   users share their code in a project, and a run may borrow it;
-//	   an attempt records the optional inputs without which it may start
+//	   a submission whose environment snapshot is deleted gets no further attempts or trials
 const (
 	Oldest    = 1
 	Version2  = 2
