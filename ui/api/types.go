@@ -239,6 +239,9 @@ type Spec struct {
 	Inputs []Input `json:"inputs,omitempty"`
 	// LocalData are the directories that a machine must have to run it.
 	LocalData []string `json:"local_data,omitempty"`
+	// InputList has everything that its command reads. Only readers of the code get its variables and
+	// unregistered paths.
+	InputList []ListedInput `json:"input_list,omitempty"`
 	// TimeLimit is in seconds, 0 for none.
 	TimeLimit     float64  `json:"time_limit_s"`
 	Retries       int      `json:"retries"`

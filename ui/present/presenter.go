@@ -102,6 +102,7 @@ func (s *Presenter) Spec(e *fsm.Experiment) *fsm.Spec {
 		shown = spec.Hidden(&s.batch(e.Batch).Spec, e.Batch)
 		if s.View.HidesCode(s.batch(e.Batch)) {
 			shown = spec.WithoutScript(shown)
+			shown.Terminal = nil
 		}
 		s.specs[e.Batch] = shown
 	}

@@ -48,21 +48,10 @@ func Spec(s *fsm.Spec) api.Spec {
 		Where: where, After: api.NonNil(s.After), AfterAny: s.AfterAny, AfterFailure: s.AfterFailure, Files: spec.FilesOf(s), TimeLimit: time.Duration(s.TimeLimit).Seconds(), Retries: s.Retries,
 		MaxParallel: s.MaxParallel, Env: api.NonNil(slices.Sorted(maps.Keys(s.Env))), Launcher: s.Launcher,
 		OnContactLoss: s.OnContactLoss, Epochs: s.Epochs, Code: s.Code, Environment: s.Environment, Image: s.Image,
-		ChosenFiles: ChosenFiles(s), Inputs: Inputs(s), LocalData: s.LocalData,
+		ChosenFiles: ChosenFiles(s), Inputs: Inputs(s), LocalData: s.LocalData, InputList: inputList(s),
 	}
 	x.Device = x.Codes.Say("device", deviceMessage(s.Device))
 	return x
-}
-
-// Inputs returns the datasets and environment snapshots of a spec.
-func Inputs(s *fsm.Spec) []api.Input {
-	var all []api.Input
-	for _, in := range s.Inputs {
-		all = append(all, api.Input{
-			Kind: string(in.Kind), Dataset: spec.DatasetRef(in), Version: in.Version, Subdirectory: in.Sub, Path: in.Path, Tree: in.Tree, Hub: in.Hub,
-		})
-	}
-	return all
 }
 
 // newerDatasets returns the datasets that could replace an older version, or local data, of e.

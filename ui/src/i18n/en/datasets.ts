@@ -54,6 +54,8 @@ export const datasets = {
   "environments": "Environments",
   "environments.what": "Snapshots of the conda environments and venvs that were active at submission.",
   "environment": "Environment snapshot",
-  "local": "Local data",
+  "way.shipped": "Shipped",
+  "way.data": "Data",
+  "way.left": "Left behind",
   "pick.manage": "Manage datasets",
 };

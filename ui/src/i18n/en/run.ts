@@ -68,7 +68,6 @@ export const run = {
   "run.asked": "Submission",
   "run.epochs": "Epochs",
   "run.sweep": "Sweep",
-  "run.code": "Code",
   "run.directory": "Run directory",
   "run.command": "Command",
   "run.received": "Received",

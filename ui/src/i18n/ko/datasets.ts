@@ -56,6 +56,8 @@ export const datasets = {
   "environments": "Python 환경",
   "environments.what": "제출할 때 활성화되어 있던 conda 환경과 venv의 스냅샷입니다.",
   "environment": "환경 스냅샷",
-  "local": "로컬 데이터",
+  "way.shipped": "전송",
+  "way.data": "데이터",
+  "way.left": "제외",
   "pick.manage": "데이터셋 관리",
 } satisfies Record<keyof typeof english, string>;

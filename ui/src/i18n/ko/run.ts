@@ -70,7 +70,6 @@ export const run = {
   "run.asked": "요청 내용",
   "run.epochs": "에포크",
   "run.sweep": "스윕",
-  "run.code": "코드",
   "run.directory": "실험 디렉터리",
   "run.command": "명령어",
   "run.received": "받은 값",

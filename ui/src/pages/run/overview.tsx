@@ -12,7 +12,7 @@ import { devices } from "../../live/live";
 import { ChosenFiles } from "../../parts/chosen";
 import { Copy } from "../../parts/copy";
 import { Icon, type IconName } from "../../parts/icon";
-import { Inputs, inputsOf } from "../../parts/inputs";
+import { InputList, Inputs, inputsOf } from "../../parts/inputs";
 import { requestedGPUs } from "../../parts/request";
 import { Said } from "../../parts/said";
 import { ReceivedSecrets } from "../../parts/secrets";
@@ -31,7 +31,6 @@ import { Outside } from "./outside";
 export function Overview({ run, goal, known, attempt, controls }: { run: Detail; goal: string; known: Known; attempt: number; controls: Controls }) {
   const [ready, setReady] = useState(run.attempt === 0);
   const s = run.spec;
-  const datasets = inputsOf(s, "dataset");
   const environments = inputsOf(s, "environment");
   return (
     <div class="overview" aria-busy={!ready}>
@@ -55,8 +54,8 @@ export function Overview({ run, goal, known, attempt, controls }: { run: Detail;
             <Pair name={t("queue.priority")}>{t(`queue.priority.${run.priority as "low" | "normal" | "high" | "urgent"}`)}</Pair>
             {s.epochs > 0 && <Pair name={t("run.epochs")}>{number(s.epochs)}</Pair>}
             {run.sweep && <Pair name={t("run.sweep")}><a href={sweepAddress(run)}>{t("run.sweep.n", { id: run.sweep })}</a> · <a href={`/queue?sweep=${run.sweep}`}>{t("run.sweep.queue")}</a></Pair>}
-            {datasets.length > 0 && <Pair name={t("nav.datasets")}><div><Inputs list={datasets} />{run.data_history?.map((_, i) => <p key={i} class="muted"><Said of={run} field={`data_history.${i}`} /></p>)}</div></Pair>}
-            {!!s.local_data?.length && <Pair name={dt("local")}><div>{s.local_data.map((dir) => <p key={dir}><code>{dir}</code></p>)}</div></Pair>}
+            <InputList list={s.input_list ?? []} />
+            {!!run.data_history?.length && <Pair name={t("nav.datasets")}><div>{run.data_history.map((_, i) => <p key={i} class="muted"><Said of={run} field={`data_history.${i}`} /></p>)}</div></Pair>}
             {environments.length > 0 && <Pair name={dt("environment")}><Inputs list={environments} /></Pair>}
             {!!run.secrets?.length && <Pair name={t("received")}><ReceivedSecrets list={run.secrets} /></Pair>}
             {!!s.chosen_files?.length && <Pair name={t("chosen.files")}><ChosenFiles list={s.chosen_files} /></Pair>}
@@ -69,7 +68,6 @@ export function Overview({ run, goal, known, attempt, controls }: { run: Detail;
             ))}
             {(run.disk_bytes > 0 || run.files_deleted || run.files_lost) && <Pair name={t("run.files")}><Disk run={run} /></Pair>}
             {run.work_dir && <Pair name={t("run.directory")}><code>{run.work_dir}</code><Copy text={run.work_dir} /></Pair>}
-            {s.code && <Pair name={t("run.code")}><code>{s.code.slice(0, 12)}</code></Pair>}
           </dl>
           {(run.status !== "completed" || run.resumable.record || run.pauses > 0 || run.restart) && <Resumability {...controls} />}
         </section>

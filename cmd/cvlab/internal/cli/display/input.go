@@ -7,6 +7,20 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
+// InputList passes each input of a submission to line, with the way in which it reaches a run.
+func InputList(line func(way, text string), list []api.ListedInput) {
+	for _, in := range list {
+		switch {
+		case in.Dataset != nil:
+			line(string(in.Way), "dataset "+Input(*in.Dataset))
+		case in.Way == api.WayLeft:
+			line("left behind", in.Sentence)
+		default:
+			line(string(in.Way), in.Sentence)
+		}
+	}
+}
+
 // Input describes a dataset or an environment snapshot of a run.
 func Input(in api.Input) string {
 	if in.Kind != string(fsm.TreeDataset) {

@@ -43,7 +43,7 @@ func printDetail(ios *term.IO, _ uint64, d shown) error {
 		case value == "":
 		case key == "status":
 			fmt.Fprintln(out, prefix+term.PaintStates(out, value))
-		case slices.Contains([]string{"command", "script", "stdin", "directory", "added", "restart", "resuming", "outside"}, key): // unfolded, so that they can be copied
+		case slices.Contains([]string{"command", "script", "stdin", "directory", "added", "restart", "resuming", "outside", "left behind"}, key): // unfolded, so that they can be copied
 			fmt.Fprintln(out, prefix+strings.ReplaceAll(term.PlainLines(strings.TrimRight(value, "\n")), "\n", "\n"+strings.Repeat(" ", 11)))
 		default:
 			term.PrintText(out, prefix, value)
@@ -92,17 +92,15 @@ func printDetail(ios *term.IO, _ uint64, d shown) error {
 	for _, f := range d.Spec.ChosenFiles {
 		line("file", display.ChosenFile(f))
 	}
+	display.InputList(line, d.Spec.InputList)
+	for _, earlier := range d.DataHistory {
+		line("data", earlier)
+	}
 	for _, in := range d.Spec.Inputs {
-		if in.Dataset != "" {
-			line("dataset", display.Input(in))
-		} else {
+		if in.Dataset == "" {
 			line("python", display.Input(in))
 		}
 	}
-	for _, earlier := range d.DataHistory {
-		line("dataset", earlier)
-	}
-	line("code", d.Spec.Code[:min(12, len(d.Spec.Code))])
 	line("secrets", api.SecretsText(d.Secrets))
 	line("submitted", d.CreatedAt.Local().Format(time.DateTime))
 	if d.StartedAt != nil && d.EndedAt != nil {
