@@ -43,7 +43,7 @@ cvlab retry first 2>&1 | has 'without your changes: tools/train.py' 'cvlab rerun
 cvlab logs -f 1 2>&1 | has NameError
 augs 2.0
 cvlab rerun 1 --code . --dry-run 2>&1 | has 'using the environment of run 1' 'installed augs==2.0'
-cvlab rerun 1 --current --dry-run -- python3 train.py --lr 3 2>&1 | has 'Would upload' 'Would snapshot' 'train.py --lr 3'
+cvlab rerun 1 --current --dry-run -- python3 train.py --lr 3 2>&1 | has 'shipped      code /' 'Would snapshot' 'train.py --lr 3'
 cvlab rerun first --current --name a:b --set lr=0.75 -f | head -2; cvlab wait 2 >&2
 cvlab diff 1 2 | has lr 0.25 0.75 train.py
 

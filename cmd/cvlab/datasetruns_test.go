@@ -69,7 +69,7 @@ func TestDatasetsFollowRuns(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			l := newPetsLab(t, o)
-			l.staysWithItsData()
+			l.registersItsData()
 			l.providesAtPaths()
 			l.keepsDownloadsShared()
 			l.recordsVersions()
@@ -82,15 +82,11 @@ func TestDatasetsFollowRuns(t *testing.T) {
 	}
 }
 
-// staysWithItsData runs a sweep whose data only one machine has, then follows the printed advice.
-func (l petsLab) staysWithItsData() {
-	command := "cvlab dataset add pets " + l.local + "/project/data/pets"
-	id := l.first(l.sh(`run --set seed='[1,2,3,4]' -- sh count.sh {seed}`, command))
-	for i := range uint64(4) {
-		l.waitStatus(l.machines[0], id+i, fsm.Completed)
-		l.sh("cvlab logs "+word(id+i), "m1 sees 6 images")
-	}
-	l.sh(command)
+// registersItsData runs on data that only one machine has, first unregistered and then registered.
+func (l petsLab) registersItsData() {
+	l.sh(`run --dry-run -- sh count.sh`, l.local+"/project/data: used in place", "a copy of pets")
+	l.sh(`run -f --device m1 -- sh count.sh`, "m1 sees 6 images")
+	l.sh("cvlab dataset add pets " + l.local + "/project/data/pets")
 	out := l.sh(`run -f --device m2 -- sh count.sh`, "/pets, version", "version 1, at data/pets", "m2 sees 6 images")
 	if files := l.sh("cvlab files " + word(l.first(out))); strings.Contains(files, "data") || strings.Contains(out, "warning") {
 		l.t.Errorf("the dataset is among the run's files, or caused a warning:\n%s\n%s", files, out)
@@ -137,8 +133,7 @@ for machine in m1 m2 m2; do run -f --device $machine --dataset pets=data/extra -
 func (l petsLab) recordsVersions() {
 	m := l.machines[0]
 	old := l.first(l.sh(`run -f --device m2 -- sh count.sh`))
-	l.sh(`echo 4 >data/pets/cat/4.png; run --dry-run -- sh count.sh`, "cvlab dataset update")
-	l.sh(`cvlab dataset update pets`)
+	l.sh(`echo 4 >data/pets/cat/4.png; cvlab dataset update pets`)
 	unheld := l.first(l.sh(`run -f --device m1 -- sh count.sh`, "m1 sees 7 images"))
 	l.sh(`echo five | tee data/pets/cat/4.png >data/pets/cat/5.png; cvlab dataset update pets`)
 	again := l.first(l.sh("cvlab rerun " + word(old)))

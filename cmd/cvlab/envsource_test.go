@@ -29,8 +29,8 @@ func TestASubmissionNamesTheMachineOfItsEnvironment(t *testing.T) {
 	sh(`cvlab logs -f `+word(l.idIn(sh(`cvlab rerun --device m3 --python m1:~/env `+waiting, "environment m1:"))), "on m3")
 
 	sh(`cvlab project set vision --python m1:~/env`, "no runs yet")
-	sh(`run -f --project vision --device m2 -- trainer train.py`, "ignored by git", "trained train.py on m2")
-	if out := sh(`VIRTUAL_ENV=/laptop run --project vision -- trainer train.py`, "0 B new, 1 note as before", "env (unchanged)"); strings.Count(out, "\n") != 2 {
+	sh(`run -f --project vision --device m2 -- trainer train.py`, "trained train.py on m2")
+	if out := sh(`VIRTUAL_ENV=/laptop run --project vision -- trainer train.py`, "0 B new", "env (unchanged)"); strings.Count(out, "\n") != 2 {
 		t.Errorf("a repeated submission printed:\n%s", out)
 	}
 

@@ -141,3 +141,38 @@ cmp -s ~/a ~/b || echo separate; cmp ~/b ~/c && echo reused`,
 		want: "separate\nreused\n",
 	}}, "PYTHON="+python)
 }
+
+// A run reads the ignored files that it names, but not an old checkpoint. Only readers of its code
+// see the list of them.
+func TestNamedFilesFollowARun(t *testing.T) {
+	needs.Slow(t)
+	t.Parallel()
+	l := newLab(t, 1, "--cpu-slots", "2")
+	got, said := l.machines[0].terminal(t, `mkdir p; cd p; put .gitignore $'pretrained/\n.env\nlocal.yaml\nckpt.pt'
+put pretrained/backbone.pth weights; put .env API_KEY=canary-0123456789; put local.yaml 'lr: 0.5'; put ckpt.pt old
+put train.py 'import os
+for name in ".env", "local.yaml", "pretrained/backbone.pth":
+    print(open(name).read().strip())
+print("resumed" if os.path.exists("ckpt.pt") else "fresh")
+open("ckpt.pt", "w").write("new")'
+commit
+cvlab run --dry-run --gpus 0 -- $PYTHON train.py >preview; grep -E '^  (shipped|left)' preview | grep -v code >../list; rm preview
+id=$(hold -- $PYTHON train.py); put local.yaml 'lr: 1'; finish $id | tail -3
+cvlab show $id | grep -E '^(shipped|left)' | grep -v code | tr -s ' ' | diff -b - <(sed 's/^ *//' ../list); tr -s ' ' <../list
+cvlab rerun $id --current -f | grep lr:
+export CVLAB_TOKEN=$BO; { cvlab logs $id; cvlab show --json $id; } >../seen; grep -c 'canary\|local.yaml' ../seen || true`,
+		"PYTHON="+needs.Python(t, "venv"), "BO="+l.tokenOf("bo"))
+	const want = `lr: 0.5
+weights
+fresh
+ shipped .env
+ shipped local.yaml
+ shipped pretrained/backbone.pth
+ left behind ckpt.pt: an output of an earlier training; to ship it, pass --with ckpt.pt
+lr: 1
+0
+`
+	if got != want || strings.Contains(said, "note:") {
+		t.Errorf("printed\n%s\nwant\n%s\nstderr:\n%s", got, want, said)
+	}
+}

@@ -28,6 +28,9 @@ type Env struct {
 	// signedIn is the client that was created from a saved login, or nil.
 	signedIn  *client.Client
 	usedLogin config.Login
+	// localNodeOf is the client for which LocalNode has found localNodeName, which is empty on a laptop.
+	localNodeOf   *client.Client
+	localNodeName string
 }
 
 // NewEnv returns the environment for one invocation.

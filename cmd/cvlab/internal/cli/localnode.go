@@ -22,8 +22,23 @@ var ErrNoLocalNode = errors.New("this computer is not a machine of the cluster")
 const lookupTime = time.Second
 
 // LocalNode returns the name of the cluster's node on this computer, which can read the user's
-// directories. It need not be the node that c contacts.
+// directories. It need not be the node that c contacts. The cluster is asked only once.
 func (env *Env) LocalNode(ctx context.Context, c *client.Client) (string, error) {
+	if env.localNodeOf != c {
+		name, err := env.findLocalNode(ctx, c)
+		if err != nil && !errors.Is(err, ErrNoLocalNode) {
+			return "", err
+		}
+		env.localNodeOf = c
+		env.localNodeName = name
+	}
+	if env.localNodeName == "" {
+		return "", ErrNoLocalNode
+	}
+	return env.localNodeName, nil
+}
+
+func (env *Env) findLocalNode(ctx context.Context, c *client.Client) (string, error) {
 	if !local.Supported {
 		return "", ErrNoLocalNode
 	}

@@ -8,8 +8,6 @@ import (
 	"path/filepath"
 
 	"go.yaml.in/yaml/v3"
-
-	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 )
 
 // DefaultProject is the project of runs that name none.
@@ -79,14 +77,7 @@ func (d DirectoryProjects) Save() error {
 	if err != nil {
 		return err
 	}
-	text, err := yaml.Marshal(d)
-	if err == nil {
-		err = atomicfile.MkdirAll(filepath.Dir(path), 0o700)
-	}
-	if err == nil {
-		err = atomicfile.Write(path, text, 0o600)
-	}
-	if err != nil {
+	if err := saveYAML(path, d); err != nil {
 		return fmt.Errorf("save the project of this directory: %w; pass --project to each command instead", err)
 	}
 	return nil

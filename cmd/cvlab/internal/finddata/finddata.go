@@ -1,6 +1,6 @@
-// Package finddata determines which directories of this machine a submission reads its data from.
-// Registered ones become datasets of the run, at the paths by which it reaches them. The others
-// restrict the run to machines that have them.
+// Package finddata determines what a submission reads besides its tracked code. Ignored files join
+// the snapshot, and registered directories become datasets of the run. Other data follows the run
+// from this machine, or else restricts it to machines that have it.
 //
 // It cannot run the program, so it goes by the paths in the command, the config and the code. In
 // doubt a directory counts as needed: a run that waits is better than one that trains on nothing.
@@ -8,13 +8,14 @@ package finddata
 
 import (
 	"cmp"
-	"maps"
+	"context"
 	"os"
 	"path"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"github.com/deveronica/cvlab/cluster/runs/saves"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
 	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/fsm"
@@ -33,6 +34,12 @@ type Submission struct {
 	Named []ship.Source
 	// Getenv returns a variable of the submitter.
 	Getenv func(name string) string
+	// Kept are the datasets that a rerun has from its original.
+	Kept []fsm.Input
+	// OnMachine is set if this computer is part of the cluster, so that its data can follow a run.
+	OnMachine bool
+	// Ask asks whether a path is an input or an old output. It may be nil.
+	Ask func(local string) (isInput, answered bool)
 }
 
 // Found is a registered directory that a run reaches.
@@ -43,15 +50,16 @@ type Found struct {
 
 // Result is the data of a submission, beyond what its options request.
 type Result struct {
-	Datasets  []Found
-	LocalData []string
+	Datasets []Found
+	// Directories follow the run, and LocalData restricts it.
+	Directories []fsm.Directory
+	LocalData   []string
+	Left        []fsm.LeftBehind
+	// Missed names those of Left that the run may need.
+	Missed []string
 	// Undecided lists the datasets that were all added because the run may read any of them.
 	Undecided []*Dataset
 }
-
-// maxListed is how many entries of one directory are listed as local data. Beyond that, the
-// directory itself is.
-const maxListed = 8
 
 type finder struct {
 	Submission
@@ -63,23 +71,35 @@ type finder struct {
 	shipped          map[string]string
 	origin           pathref.Origin
 	inputs           []fsm.Input // requested or found
+	program          *program
+	// omitted maps the shipped directories to their entries that are or contain ignored paths.
+	omitted map[string][]string
+	// linked holds the named paths that follow as data.
+	linked []string
 	Result
 }
 
-// Find examines a submission. registered is the result of Locate.
-func Find(s Submission, registered []Dataset) Result {
-	f := &finder{Submission: s, registered: registered, written: map[string]bool{}, inputs: slices.Clone(s.Spec.Inputs)}
+// Find examines a submission, and adds the ignored files that it needs to its code. registered is the
+// result of Locate.
+func Find(ctx context.Context, s Submission, registered []Dataset) Result {
+	f := &finder{Submission: s, registered: registered, written: map[string]bool{}, inputs: slices.Concat(s.Spec.Inputs, s.Kept)}
 	f.command = commandSources(s.Spec)
+	f.readProgram()
 	var places []ship.Place
 	if s.Code != nil {
+		f.ignoredFiles(ctx)
+		f.linkMissingData(ctx)
 		places = s.Code.Places()
 		f.shipped = s.Code.Shipped()
 		f.origin = ship.OriginOf(s.Code.CodeSnapshot)
 	}
+	if slices.Contains(s.Spec.LocalData, spec.NoLocalData) {
+		return f.Result
+	}
 	mentions := spec.PathsOf(s.Spec)
 	f.noteOutputs(places, mentions)
 	for _, p := range places {
-		f.place(p)
+		f.place(ctx, p)
 	}
 	for _, m := range mentions {
 		f.mention(m, true)
@@ -92,6 +112,11 @@ func Find(s Submission, registered []Dataset) Result {
 	}
 	f.registeredInCode()
 	f.weights()
+	f.outsideFiles(mentions)
+	for _, local := range f.linked {
+		f.visit(directory{reached: f.Code.Relative(local), local: local, below: []string{""}})
+	}
+	f.settle()
 	return f.Result
 }
 
@@ -162,39 +187,82 @@ func (f *finder) localOf(m pathref.PathMention) string {
 	return m.Path
 }
 
-// allSources returns the text of the submission and its code, which is read only when needed.
+// Sources returns the text of a submission, and of the code that its program may run.
+func (s Submission) Sources() []ship.Source {
+	command := commandSources(s.Spec)
+	all := slices.Concat(command, s.Named)
+	if s.Code != nil {
+		all = append(all, withoutOtherPrograms(s.Code.Sources(), command, s.Named)...)
+	}
+	return all
+}
+
+// allSources returns Sources, which are read only when needed.
 func (f *finder) allSources() []ship.Source {
 	if f.sources == nil {
-		f.sources = slices.Concat(f.command, f.Named)
-		if f.Code != nil {
-			f.sources = append(f.sources, withoutOtherPrograms(f.Code.Sources(), f.command, f.Named)...)
-		}
+		f.sources = f.Sources()
 	}
 	return f.sources
 }
 
-// place examines a directory that runs reach by a relative path.
-func (f *finder) place(p ship.Place) {
+// linkMissingData links the referenced data directories that Git would ignore if they existed,
+// since runs write their downloads and caches there.
+func (f *finder) linkMissingData(ctx context.Context) {
+	if !f.OnMachine {
+		return
+	}
+	link := func(local string) {
+		_, err := os.Lstat(local)
+		if _, isLinked := f.Code.Reach(local); err != nil && !isLinked && !f.Code.Has(local) && f.Code.Ignores(ctx, local) {
+			f.Code.Link(local)
+		}
+	}
+	for _, name := range []string{"data", "dataset", "datasets"} {
+		dir := filepath.Join(f.Code.Start(), name)
+		if !f.program.leadsTo(name) || len(references(f.allSources(), name)) == 0 {
+			continue
+		}
+		link(dir)
+		for _, u := range f.program.uses[name] { // beside shipped files, only what the program creates
+			if u.below != "" && path.Ext(u.below) == "" && f.Code.Has(dir) && f.program.accessOf(u)&writes != 0 {
+				link(filepath.Join(dir, u.below))
+			}
+		}
+	}
+}
+
+// place examines a directory or file that runs reach by a relative path.
+func (f *finder) place(ctx context.Context, p ship.Place) {
 	name := path.Base(p.Path)
 	if (f.Spec.NeedsKit() && !subpath.Within(p.Path, "data")) || isSoftware(p.Local) {
 		return // the kit runs beside its code, and has only data linked there
 	}
-	var below []string
-	for _, r := range references(f.allSources(), name) {
-		if !r.output {
-			below = append(below, r.below)
+	isData := codepath.IsDataName(name)
+	d := directory{reached: p.Path, local: p.Local, isData: isData, optional: isOutputName(name) && !isFile(p.Local)}
+	// A missing directory will be created, which needs more evidence.
+	d.mayBeEmpty = isData && (exists(p.Local, "") || f.program.leadsTo(p.Path))
+	all := references(f.allSources(), name)
+	for _, r := range all {
+		// An index may lead to the files beside it.
+		isSingleFile := r.below != "" && isFile(filepath.Join(p.Local, r.below)) && !saves.IsText(r.below)
+		if isData && r.output && r.below != "" {
+			d.written = append(d.written, r.below)
+		} else if !r.output && (isData || !isSingleFile) {
+			d.below = append(d.below, r.below)
 		}
 	}
-	if dir := path.Base(path.Dir(p.Path)); p.Required || (codepath.IsDataName(dir) && slices.ContainsFunc(references(f.allSources(), dir), reference.whole)) {
-		below = []string{""}
+	dir := path.Base(path.Dir(p.Path))
+	module, _, _ := strings.Cut(name, ".")
+	isInWholeData := codepath.IsDataName(dir) && slices.ContainsFunc(references(f.allSources(), dir), reference.whole)
+	isOnlyCreated := isData && len(all) > 0 && len(d.below)+len(d.written) == 0
+	if p.Required || isInWholeData || isOnlyCreated || (!isData && f.program.imports[module]) {
+		d.below = []string{""}
 	}
-	if len(below) == 0 {
-		return
+	if len(d.below)+len(d.written) > 0 {
+		f.visit(d)
 	}
-	before := len(f.Datasets)
-	f.visit(directory{reached: p.Path, local: p.Local, below: below, byEntry: codepath.IsDataName(name), optional: pathref.IsOutput(name + "=")})
-	if len(f.Datasets) > before || spec.Overlapping(f.inputs, p.Path) != nil {
-		f.Code.Provided(p)
+	if dataset, _ := f.datasetOf(p.Local); dataset == nil && !isData && len(all) > 0 {
+		f.entry(ctx, p.Local, false)
 	}
 }
 
@@ -220,137 +288,6 @@ func (f *finder) mention(m pathref.PathMention, likely bool) {
 	if info, err := os.Stat(local); err == nil && info.IsDir() && !isSoftware(local) && !isGeneral(local, f.Getenv("HOME")) {
 		f.visit(directory{reached: local, local: local, below: []string{""}, optional: !likely})
 	}
-}
-
-// directory is a local path that a run may read.
-type directory struct {
-	// reached is the run's path for it.
-	reached, local string
-	// below are the paths in it that the run refers to; "" is all of it.
-	below []string
-	// byEntry is set if its entries are separate datasets, as in data/.
-	byEntry bool
-	// optional is set if it is probably not data, unless it is registered.
-	optional bool
-}
-
-// visit records the datasets and the local data in a directory.
-func (f *finder) visit(d directory) {
-	for _, local := range f.unprovided(d) {
-		if target := f.shipped[local]; target != "" {
-			local = target
-		}
-		name := path.Clean(ship.OnMachines(local))
-		covers := func(dir string) bool { return subpath.Within(name, dir) }
-		if !d.optional && !slices.ContainsFunc(f.LocalData, covers) && !slices.ContainsFunc(f.Spec.LocalData, covers) {
-			f.LocalData = append(f.LocalData, name)
-		}
-	}
-}
-
-// unprovided adds the datasets in a directory, and returns the directories with other data.
-func (f *finder) unprovided(d directory) []string {
-	other := spec.Overlapping(f.inputs, d.reached)
-	inPlace := slices.ContainsFunc(f.Spec.LocalData, func(dir string) bool { return subpath.Within(ship.OnMachines(d.local), dir) })
-	if inPlace || (other != nil && subpath.Within(d.reached, other.Path)) {
-		return nil
-	}
-	target, isShipped := f.shipped[d.local]
-	partly := isShipped && target == ""
-	info, err := os.Stat(d.local)
-	if err == nil && !info.IsDir() {
-		return nil
-	}
-	for _, name := range spellings(d.local) { // the user has put a dataset where the path leads
-		if in := spec.Overlapping(f.Spec.Inputs, name); in != nil && other == nil && subpath.Within(name, in.Path) {
-			i := slices.IndexFunc(f.registered, func(x Dataset) bool { return x.Name == in.Dataset.Name && cmp.Or(in.Dataset.Owner, x.Owner) == x.Owner })
-			if i >= 0 && f.provide(&f.registered[i], strings.TrimPrefix(in.Sub+name[len(in.Path):], "/"), d.reached) {
-				return nil
-			}
-		}
-	}
-	dataset, sub := f.datasetOf(d.local)
-	if dataset != nil && other == nil && f.standsFor(dataset, d.local) && f.provide(dataset, sub, d.reached) {
-		return nil
-	}
-	whole := slices.Contains(d.below, "")
-	hasOnlyEntries := partly || (d.byEntry && !whole)
-	if other != nil || hasOnlyEntries || (dataset == nil && f.leadsToDataset(d.local)) {
-		return f.unprovidedEntries(d, whole)
-	}
-	if localdata.Holds(d.local) {
-		return []string{d.local}
-	}
-	return nil
-}
-
-// standsFor reports whether a dataset may replace a local directory in it. It must not divert the
-// command's output or hide newer code, and another user's version must not hide any change.
-func (f *finder) standsFor(d *Dataset, local string) bool {
-	for name := range f.shipped {
-		if !subpath.Within(filepath.ToSlash(name), filepath.ToSlash(local)) {
-			continue
-		}
-		if info, err := os.Lstat(name); err == nil && info.Mode().IsRegular() && info.ModTime().After(d.Versions[0].CreatedAt) {
-			return false
-		}
-	}
-	return !f.written[d.Ref] && (d.own() || (d.Problem == "" && d.Modified() == ""))
-}
-
-// leadsToDataset reports whether a dataset is below a directory, or linked from it.
-func (f *finder) leadsToDataset(local string) bool {
-	return len(f.registeredBelow(local)) > 0 || (len(f.registered) > 0 && slices.ContainsFunc(localdata.Entries(local), func(e os.DirEntry) bool {
-		if e.Type() != os.ModeSymlink {
-			return false
-		}
-		d, _ := f.datasetOf(filepath.Join(local, e.Name()))
-		return d != nil
-	}))
-}
-
-// unprovidedEntries is unprovided for the entries of a directory.
-func (f *finder) unprovidedEntries(d directory, whole bool) []string {
-	below := map[string][]string{}
-	for _, name := range d.below {
-		if first, rest, _ := strings.Cut(name, "/"); first != "" {
-			below[first] = append(below[first], rest)
-		}
-	}
-	if requested := f.requestedBelow(d); whole && len(requested) > 0 { // that ends the guessing
-		for _, name := range requested {
-			below[name] = []string{""}
-		}
-	} else if whole {
-		defer f.noteUndecided(len(f.Datasets))
-		names := f.registeredBelow(d.local)
-		for _, e := range localdata.Entries(d.local) {
-			names = append(names, e.Name())
-		}
-		for _, name := range slices.DeleteFunc(names, localdata.IsPlaceholder) {
-			below[name] = []string{""}
-		}
-	}
-	var dirs, files []string
-	for _, name := range slices.Sorted(maps.Keys(below)) {
-		local := filepath.Join(d.local, name)
-		_, isShipped := f.shipped[local]
-		if info, err := os.Stat(local); err == nil && !info.IsDir() {
-			if !isShipped {
-				files = append(files, name)
-			}
-			continue
-		}
-		dirs = append(dirs, f.unprovided(directory{reached: path.Join(d.reached, name), local: local, below: below[name]})...)
-	}
-	// Beside datasets, a file is usually the archive that one came from.
-	if spec.Overlapping(f.inputs, d.reached) != nil {
-		files = slices.DeleteFunc(files, func(name string) bool { return len(references(f.allSources(), name)) == 0 })
-	}
-	if len(files) > 0 || len(dirs) > maxListed {
-		return []string{d.local}
-	}
-	return dirs
 }
 
 // provide adds a dataset, or its subdirectory sub, at a path. It returns false if no option can
@@ -402,4 +339,9 @@ func isGeneral(local, home string) bool {
 func exists(dir, name string) bool {
 	_, err := os.Stat(filepath.Join(dir, name))
 	return err == nil
+}
+
+func isFile(local string) bool {
+	info, err := os.Stat(local)
+	return err == nil && info.Mode().IsRegular()
 }

@@ -44,7 +44,56 @@ func registered(dir string) api.Dataset {
 	}
 }
 
-// The project is @/p, where @ is a temporary home directory.
+// project is a submission from @/p, where @ is a temporary home directory.
+type project struct {
+	// files is an argument of create, and texts has the content of further files.
+	files                         string
+	texts                         map[string]string
+	command, registered, datasets string
+	// Submission may have OnMachine and Ask.
+	Submission
+}
+
+func (p project) find(t *testing.T, home string) (found Result, code *ship.Snapshot) {
+	t.Helper()
+	create(t, home, "p/ "+p.files)
+	args := strings.Fields(strings.ReplaceAll(p.command, "@", home))
+	for file, text := range p.texts {
+		create(t, home, "p/"+file)
+		text = strings.ReplaceAll(text, "@", home)
+		if err := os.WriteFile(filepath.Join(home, "p", file), []byte(text), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		if slices.Contains(args, file) {
+			p.Named = append(p.Named, ship.Source{Name: file, Text: text})
+		}
+	}
+	var all []api.Dataset
+	for dir := range strings.FieldsSeq(p.registered) {
+		all = append(all, registered(filepath.Join(home, dir)))
+	}
+	located := Locate(all)
+	made, err := spec.Make(spec.Request{Command: args, Datasets: strings.Fields(p.datasets)}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.Spec = &made.Spec
+	p.Getenv = func(name string) string { return map[string]string{"HOME": home}[name] }
+	tree := ship.Tree{Dir: filepath.Join(home, "p"), Mentioned: args, OnMachine: p.OnMachine, Complete: func(s *ship.Snapshot) {
+		p.Code = s
+		found = Find(t.Context(), p.Submission, located)
+	}}
+	for _, d := range located {
+		tree.Datasets = append(tree.Datasets, d.Dirs...)
+	}
+	if code, err = ship.Take(t.Context(), tree); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { code.Close() })
+	return found, code
+}
+
+// From a laptop no data can follow, so what is not registered restricts the run.
 func TestFind(t *testing.T) {
 	needs.Program(t, "git", "git")
 	const pets, model = "p/data/pets/cat/1.png ", ".cache/huggingface/hub/models--lab--tiny"
@@ -61,7 +110,7 @@ func TestFind(t *testing.T) {
 		"registered":          {files: pets + "p/data/junk/a", script: `glob("data/pets/*/*.png")`, registered: "p/data/pets", want: "pets=data/pets"},
 		"joined":              {files: pets + "p/data/junk/a", script: `join("data", "pets"); Path("./data") / "pets"`, registered: "p/data/pets", want: "pets=data/pets"},
 		"parent":              {files: pets + "p/data/more/a p/data/pets.tar", script: `root = "./data"`, registered: "p/data/pets", want: "pets=data/pets @/p/data/more"},
-		"a file beside":       {files: pets + "p/data/split.csv", script: `"data/pets", "data/split.csv"`, registered: "p/data/pets", want: "pets=data/pets @/p/data"},
+		"a file beside":       {files: pets + "p/data/split.csv", script: `"data/pets", "data/split.csv"`, registered: "p/data/pets", want: "pets=data/pets @/p/data/split.csv"},
 		"subdirectory":        {files: pets, script: `f"{root}/data/pets"`, registered: "p/data", want: "data=data"},
 		"only on a machine":   {script: `"data/pets"`, registered: "p/data/pets", want: "pets=data/pets"},
 		"requested":           {files: pets, script: `"data"`, datasets: "other=data/pets"},
@@ -75,10 +124,10 @@ func TestFind(t *testing.T) {
 		"tracked script":      {files: "p/data/c/prepare.py p/data/c/a.bin", ignored: "*.bin", script: `"data/c/a.bin"`, registered: "p/data/c", want: "c=data/c"},
 		"only ignored files":  {files: pets, ignored: "*.png", script: `"data/pets"`, want: "@/p/data/pets", linked: "data", notShipped: "data"},
 		"ignored classes":     {files: pets + "p/data/labels.csv", ignored: "*.png", script: `"data"`, want: "@/p/data/pets", linked: "data/pets"},
-		"ignored files":       {files: "p/data/a.png p/data/labels.csv", ignored: "*.png", script: `"data"`, want: "@/p/data"},
+		"ignored files":       {files: "p/data/a.png p/data/labels.csv", ignored: "*.png", script: `"data"`, want: "@/p/data/a.png"},
 		"not ignored":         {files: "p/images/1.png", ignored: "nothing", registered: "p/images", want: "images=images", notShipped: "images/1.png"},
 		"another name":        {files: "p/images/1.png", ignored: "images", script: `"images"`, registered: "p/images", want: "images=images"},
-		"named":               {files: "p/images/1.png p/results/a", ignored: "images\nresults", args: "images --resume results/a", want: "@/p/images"},
+		"named":               {files: "p/images/1.png p/results/a", ignored: "images\nresults", args: "images --resume results/a"},
 		"beside":              {files: "datasets/coco/a datasets/voc/a", script: `"../datasets/coco"`, registered: "datasets/coco datasets/voc", want: "coco=../datasets/coco"},
 		"ignored link":        {files: "disk/coco/a p/data>@/disk/coco", ignored: "data", script: `"data"`, want: "@/p/data"},
 		"link into":           {files: "disk/coco/train/a p/data>@/disk/coco/train", ignored: "nothing", script: `"data"`, registered: "disk/coco", want: "coco:train=data"},
@@ -109,37 +158,10 @@ func TestFind(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			home := ship.Resolve(t.TempDir())
-			create(t, home, "p/ "+c.files)
-			script := strings.ReplaceAll(c.script, "@", home)
 			texts := map[string]string{"train.py": c.script, ".gitignore": cmp.Or(c.ignored, "data/")}
 			maps.Copy(texts, c.sources)
-			for file, text := range texts {
-				create(t, home, "p/"+file)
-				if err := os.WriteFile(filepath.Join(home, "p", file), []byte(strings.ReplaceAll(text, "@", home)), 0o644); err != nil {
-					t.Fatal(err)
-				}
-			}
-			var all []api.Dataset
-			for dir := range strings.FieldsSeq(c.registered) {
-				all = append(all, registered(filepath.Join(home, dir)))
-			}
-			located := Locate(all)
-			args := strings.Fields("train.py " + strings.ReplaceAll(c.args, "@", home))
-			tree := ship.Tree{Dir: filepath.Join(home, "p"), Mentioned: args}
-			for _, d := range located {
-				tree.Datasets = append(tree.Datasets, d.Dirs...)
-			}
-			code, err := ship.Take(t.Context(), tree)
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer code.Close()
-			made, err := spec.Make(spec.Request{Command: append([]string{"python"}, args...), Datasets: strings.Fields(c.datasets)}, nil)
-			if err != nil {
-				t.Fatal(err)
-			}
-			getenv := func(name string) string { return map[string]string{"HOME": home}[name] }
-			found := Find(Submission{Spec: &made.Spec, Code: code, Named: []ship.Source{{Name: "train.py", Text: script}}, Getenv: getenv}, located)
+			p := project{files: c.files, texts: texts, command: "python train.py " + c.args, registered: c.registered, datasets: c.datasets}
+			found, code := p.find(t, home)
 			var got []string
 			for _, f := range found.Datasets {
 				got = append(got, spec.FormatDataset(f.Input))
@@ -154,7 +176,7 @@ func TestFind(t *testing.T) {
 			if strings.Join(undecided, " ") != c.undecided {
 				t.Errorf("%v are undecided, want %q", undecided, c.undecided)
 			}
-			if c.linked != "" && !slices.ContainsFunc(code.Files, func(f api.CodeFile) bool { return f.Link == filepath.Join(tree.Dir, c.linked) }) {
+			if c.linked != "" && !slices.ContainsFunc(code.Files, func(f api.CodeFile) bool { return f.Link == filepath.Join(code.Root(), c.linked) }) {
 				t.Errorf("%s is not linked: %v", c.linked, code.Files)
 			}
 			for _, f := range code.Files {
@@ -162,7 +184,7 @@ func TestFind(t *testing.T) {
 					t.Errorf("%s is below a link", f.Path)
 				}
 			}
-			if _, shipped := code.Shipped()[filepath.Join(tree.Dir, c.notShipped)]; shipped && c.notShipped != "" {
+			if _, shipped := code.Shipped()[filepath.Join(code.Root(), c.notShipped)]; shipped && c.notShipped != "" {
 				t.Errorf("%s is uploaded", c.notShipped)
 			}
 		})

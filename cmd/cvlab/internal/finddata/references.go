@@ -3,10 +3,8 @@ package finddata
 import (
 	"maps"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"unicode"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
@@ -39,8 +37,6 @@ func withoutOtherPrograms(code, command, named []ship.Source) []ship.Source {
 	for _, s := range code {
 		packages[path.Dir(s.Name)] = packages[path.Dir(s.Name)] || path.Base(s.Name) == "__init__.py"
 	}
-	isBreak := func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) && r != '_' && r != '-' }
-	stemOf := func(name string) string { return strings.TrimSuffix(path.Base(name), path.Ext(name)) }
 	for _, s := range code {
 		if stem := stemOf(s.Name); cmdline.IsScript(s.Name) && !packages[path.Dir(s.Name)] && stem != "__main__" && !strings.ContainsFunc(stem, isBreak) {
 			unnamed[stem] = append(unnamed[stem], s.Name)
@@ -56,6 +52,10 @@ func withoutOtherPrograms(code, command, named []ship.Source) []ship.Source {
 	}
 	return slices.DeleteFunc(code, func(s ship.Source) bool { return slices.Contains(unnamed[stemOf(s.Name)], s.Name) })
 }
+
+func isBreak(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) && r != '_' && r != '-' }
+
+func stemOf(name string) string { return strings.TrimSuffix(path.Base(name), path.Ext(name)) }
 
 // reference is an occurrence of a directory's name as a path.
 type reference struct {
@@ -75,9 +75,7 @@ const (
 )
 
 // joined matches the continuation of a Python path after a string: , "pets" or ) / "pets".
-var joined = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`^["']\s*(?:,|\)?\s*/)\s*["']([\pL\pN_][^"'\n]*)["']`)
-})
+var joined = lazy(`^["']\s*(?:,|\)?\s*/)\s*["']([\pL\pN_][^"'\n]*)["']`)
 
 // references returns the relative paths in sources that lead through an entry with the given name.
 func references(sources []ship.Source, name string) []reference {

@@ -73,9 +73,6 @@ func (s *Snapshot) beside(above []string) {
 		case !outside || strings.Contains(name, "/") || at == s.dir || isMissing:
 		default:
 			s.link(path.Join(codepath.BesideDir, name), filepath.ToSlash(at))
-			if err == nil {
-				s.notePlace(ref, "%s is outside the code directory; runs read it from %s on machines where that path exists", s.fromStart([]string{ref})[0], at)
-			}
 		}
 	}
 }

@@ -19,9 +19,9 @@ import (
 // buildProducts adds the ignored files without which the shipped Python code cannot be imported.
 // Compiled extensions, version modules and package metadata are uploaded. Other ignored modules,
 // and the ignored contents of editable packages, may be private or large, so they are linked.
-// Paths in named are left to leftOut.
+// Paths in named are left to Tree.Complete.
 func (s *Snapshot) buildProducts(ctx context.Context, editable, named []string) error {
-	var installed, linked []string
+	var installed []string
 	for _, dir := range editable {
 		if below, ok := Below(s.dir, dir); ok {
 			installed = append(installed, below)
@@ -58,11 +58,9 @@ func (s *Snapshot) buildProducts(ctx context.Context, editable, named []string) 
 			case isLitter(name):
 			case built, !e.IsDir() && path.Ext(name) == ".py", isPackage && fsutil.Exists(s.local(name+"/__init__.py")), isInstalled && !isEmpty(s.local(name)):
 				s.linkInside(name)
-				linked = append(linked, name)
 			}
 		}
 	}
-	s.noteLinked(linked)
 	return nil
 }
 

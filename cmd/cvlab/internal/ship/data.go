@@ -1,7 +1,7 @@
 package ship
 
 import (
-	"fmt"
+	"context"
 	"maps"
 	"os"
 	"path"
@@ -57,6 +57,28 @@ func (s *Snapshot) linkDatasets() {
 	}
 }
 
+// linkPlaceholders links the data directories of which Git ships only placeholders and ignores the
+// rest, so that they follow a run as a whole.
+func (s *Snapshot) linkPlaceholders(ctx context.Context, ignored []string) {
+	if !s.onMachine {
+		return
+	}
+	hasFiles := map[string]bool{}
+	for _, f := range s.Files {
+		if dir := s.dataAbove(f.Path); dir != "" && !strings.HasPrefix(f.Path, api.CodeOwnFiles) {
+			hasFiles[dir] = hasFiles[dir] || f.Link != "" || !localdata.IsPlaceholder(path.Base(f.Path))
+		}
+	}
+	for _, dir := range slices.Sorted(maps.Keys(hasFiles)) {
+		isData := func(entry string) bool {
+			return subpath.Within(entry, dir) && !localdata.IsPlaceholder(path.Base(entry))
+		}
+		if !hasFiles[dir] && (slices.ContainsFunc(ignored, isData) || s.Ignores(ctx, s.local(dir))) {
+			s.Link(s.local(dir))
+		}
+	}
+}
+
 // maxDataLinks is the maximum number of ignored entries in data directories that are linked one by
 // one.
 const maxDataLinks = 5000
@@ -69,24 +91,20 @@ func (s *Snapshot) ignoredData(entries []string) map[string]bool {
 	for _, entry := range entries {
 		name := strings.TrimSuffix(entry, "/")
 		listed[name] = true
-		if dir := s.dataAbove(name); dir != "" && !listed[path.Dir(name)] && !localdata.IsPlaceholder(path.Base(name)) && path.Ext(name) != ".so" {
+		if dir := s.dataAbove(name); dir != "" && !s.behindLink(name) && !listed[path.Dir(name)] && !localdata.IsPlaceholder(path.Base(name)) && path.Ext(name) != ".so" {
 			byDir[dir] = append(byDir[dir], name)
 		}
 	}
 	found := map[string]bool{}
 	for _, dir := range slices.Sorted(maps.Keys(byDir)) {
-		inside := func(f api.CodeFile) bool {
-			return subpath.Within(strings.TrimPrefix(f.Path, codepath.InsideDir+"/"), dir)
-		}
 		if len(byDir[dir]) > maxDataLinks { // link all of it instead
-			s.remove(inside)
-			s.linkInside(dir)
+			s.Link(s.local(dir))
 			s.registered[dir] = false
 			continue
 		}
 		for _, name := range byDir[dir] {
 			info, err := os.Stat(s.local(name))
-			found[name] = err == nil && (!info.IsDir() || localdata.Holds(s.local(name)))
+			found[name] = err == nil && (!info.IsDir() || s.onMachine || localdata.Holds(s.local(name)))
 		}
 	}
 	return found
@@ -111,8 +129,6 @@ type Place struct {
 	Local string
 	// Required is set for a dataset that would be part of the code if it were not registered.
 	Required bool
-
-	name string // relative to the root
 }
 
 // Places returns the directories in and beside the tree from which runs may read data.
@@ -134,7 +150,7 @@ func (s *Snapshot) Places() []Place {
 	}
 	var places []Place
 	for _, name := range slices.Sorted(maps.Keys(found)) {
-		places = append(places, Place{Path: s.fromStart([]string{name})[0], Local: s.local(name), Required: found[name], name: name})
+		places = append(places, Place{Path: s.Relative(s.local(name)), Local: s.local(name), Required: found[name]})
 	}
 	return places
 }
@@ -160,19 +176,23 @@ func (s *Snapshot) Shipped() map[string]string {
 // Source is the text of a script or config.
 type Source struct{ Name, Text string }
 
+// IsSource reports whether a shipped file is a script or a config.
+func IsSource(f api.CodeFile) bool {
+	isPlainScript := cmdline.IsScript(f.Path) && path.Ext(f.Path) != ".ipynb"
+	return f.Link == "" && (isPlainScript || cmdline.IsConfig(f.Path) || path.Ext(f.Path) == ".json" || path.Base(f.Path) == "Makefile")
+}
+
 // Sources returns the shipped scripts and configs, within a size limit, and the targets of the
 // links inside the tree.
 func (s *Snapshot) Sources() []Source {
 	var all []Source
 	left := int64(readAllForParents)
 	for _, f := range s.Files {
-		isPlainScript := cmdline.IsScript(f.Path) && path.Ext(f.Path) != ".ipynb"
-		readable := isPlainScript || cmdline.IsConfig(f.Path) || path.Ext(f.Path) == ".json" || path.Base(f.Path) == "Makefile"
 		switch {
 		case strings.HasPrefix(f.Path, ".cvlab/"):
 		case f.Link != "" && !codepath.LeadsOut(f.Path, f.Link):
 			all = append(all, Source{f.Path, f.Link})
-		case f.Link == "" && readable && f.Size <= min(left, readForParents):
+		case IsSource(f) && f.Size <= min(left, readForParents):
 			left -= f.Size
 			if text, err := os.ReadFile(s.local(f.Path)); err == nil {
 				all = append(all, Source{f.Path, string(text)})
@@ -180,17 +200,6 @@ func (s *Snapshot) Sources() []Source {
 		}
 	}
 	return all
-}
-
-func (s *Snapshot) notePlace(name, format string, args ...any) {
-	s.placeNotes[name] = fmt.Sprintf(format, args...)
-	s.Notes = append(s.Notes, s.placeNotes[name])
-}
-
-// Provided removes the note that runs read a place from the machine, since they get a dataset
-// there.
-func (s *Snapshot) Provided(p Place) {
-	s.Notes = slices.DeleteFunc(s.Notes, func(note string) bool { return note == s.placeNotes[p.name] })
 }
 
 // OnMachines returns the spelling of a local absolute path on the machines. Windows' C:\data

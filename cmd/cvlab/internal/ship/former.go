@@ -29,6 +29,7 @@ func (s *Snapshot) withFormer(names []string, former []api.CodeFile) []string {
 		file := filepath.Join(root, filepath.FromSlash(f.Path))
 		if info, err := os.Lstat(file); err == nil && info.Mode().IsRegular() && Resolve(file) == file {
 			all = append(all, f.Path)
+			s.Named = append(s.Named, s.Relative(s.local(f.Path)))
 		}
 	}
 	slices.Sort(all)

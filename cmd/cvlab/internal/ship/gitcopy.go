@@ -95,7 +95,7 @@ func (s *Snapshot) pack(ctx context.Context, to string) (withheld []string, err 
 		f := strings.Fields(about)
 		switch {
 		case len(f) != 3:
-		case f[1] == "blob" && s.isWithheld(name):
+		case f[1] == "blob" && (s.isWithheld(name) || s.behindLink(name)):
 			withheld = append(withheld, name)
 		case f[1] == "tree" || (f[1] == "blob" && changed[name]):
 			fmt.Fprintln(&objects, f[2])

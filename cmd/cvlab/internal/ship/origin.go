@@ -115,23 +115,9 @@ func (s *Snapshot) fromRoot(words []string) []string {
 	return all
 }
 
-// fromStart is the inverse of fromRoot, for paths that the user may pass to --with.
-func (s *Snapshot) fromStart(names []string) []string {
-	all := slices.Clone(names)
-	for i, name := range names {
-		if below, err := filepath.Rel(s.local(s.start), s.local(name)); err == nil {
-			all[i] = filepath.ToSlash(below)
-			if strings.HasSuffix(name, "/") {
-				all[i] += "/"
-			}
-		}
-	}
-	return all
-}
-
-// ignoredStart ships the files that the command names in a start directory that Git ignores, and
-// the scripts in it. The directory must not become a link to the original.
-func (s *Snapshot) ignoredStart(ctx context.Context, mentioned []string) error {
+// ignoredStart ships the scripts in a start directory that Git ignores, and links its data. The
+// directory must not become a link to the original.
+func (s *Snapshot) ignoredStart(ctx context.Context) error {
 	if s.start == "" || s.has(s.start) || !Ignored(ctx, s.local(s.start)) {
 		return nil
 	}
@@ -143,16 +129,15 @@ func (s *Snapshot) ignoredStart(ctx context.Context, mentioned []string) error {
 	for _, e := range entries {
 		name := path.Join(s.start, e.Name())
 		info, err := e.Info()
-		switch named := names(mentioned, name); {
+		switch {
 		case err != nil:
-		case info.Mode().IsRegular() && info.Size() <= mostIgnored && (named || cmdline.IsScript(name)):
+		case info.Mode().IsRegular() && info.Size() <= mostIgnored && cmdline.IsScript(name):
 			if err := s.add(ctx, s.dir, name); err != nil {
 				return err
 			}
-		case named || codepath.IsDataName(e.Name()):
+		case codepath.IsDataName(e.Name()):
 			s.linkInside(name)
 		}
 	}
-	s.note("git ignores the current directory, so runs find only its scripts, its data directory and the paths that the command names")
 	return nil
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"os"
 	"os/exec"
 	"path"
@@ -30,16 +29,26 @@ type Snapshot struct {
 	made string
 	// replaced holds the paths of the tree's files that are shipped from made instead.
 	replaced map[string]bool
-	// Notes describe files that a run will not find, or will find elsewhere.
+	// Notes describe files that differ in a run.
 	Notes []string
+	// Named lists the paths that are shipped only because something names them, relative to the
+	// start directory.
+	Named []string
 	// withheld lists the files that are not shipped because they contain credentials.
 	withheld []string
 	// registered maps the directories that are datasets to whether they would otherwise be shipped.
 	registered map[string]bool
 	// linked holds the arguments of linkInside.
 	linked map[string]bool
-	// placeNotes holds the notes about linked directories, by their paths.
-	placeNotes map[string]string
+	// targets maps the shipped symlinks that lead out of the tree to their targets.
+	targets map[string]string
+	// ignored lists the ignored paths that are not linked, and included holds the ignored files that
+	// are shipped.
+	ignored  []string
+	included map[string]bool
+	// room is how many bytes Include may still add.
+	room      int64
+	onMachine bool
 	// paths holds the paths of Files[:indexed], and their directories.
 	paths   map[string]bool
 	indexed int
@@ -52,10 +61,9 @@ type Tree struct {
 	// Start is the subdirectory of Dir in which the command starts, with slashes; "" for Dir
 	// itself.
 	Start string
-	// Mentioned holds the run's arguments. Paths that they name, relative to Start, are included
-	// even if Git ignores them.
+	// Mentioned holds the run's arguments. Their paths are relative to Start.
 	Mentioned []string
-	// With lists further ignored paths to include, relative to Start.
+	// With lists ignored paths to include, relative to Start.
 	With []string
 	// Editable lists the absolute paths from which the run's Python environment imports source
 	// code.
@@ -67,6 +75,10 @@ type Tree struct {
 	FormerFiles []api.CodeFile
 	// Datasets are the absolute paths of registered datasets, which are not uploaded.
 	Datasets []string
+	// OnMachine is set if this computer is part of the cluster, so that linked data can follow a run.
+	OnMachine bool
+	// Complete, if set, adds the ignored files that the program needs.
+	Complete func(*Snapshot)
 }
 
 // Take reads a tree.
@@ -75,8 +87,9 @@ func Take(ctx context.Context, t Tree) (*Snapshot, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the code: %w", err)
 	}
-	s := &Snapshot{dir: dir, start: t.Start, placeNotes: map[string]string{}, linked: map[string]bool{}}
-	mentioned, with := s.fromRoot(t.Mentioned), s.fromRoot(t.With)
+	s := &Snapshot{dir: dir, start: t.Start, onMachine: t.OnMachine, linked: map[string]bool{}, targets: map[string]string{}, included: map[string]bool{}}
+	mentioned := s.fromRoot(t.Mentioned)
+	with := s.fromRoot(t.With)
 	named := slices.Concat(mentioned, with)
 	s.CodeSnapshot, err = readWorktree(ctx, t.Dir, func(files []string) []string {
 		return s.withoutDatasets(s.withFormer(files, t.FormerFiles), t.Datasets, with)
@@ -84,7 +97,7 @@ func Take(ctx context.Context, t Tree) (*Snapshot, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := s.ignoredStart(ctx, named); err != nil {
+	if err := s.ignoredStart(ctx); err != nil {
 		return nil, err
 	}
 	s.links()
@@ -94,7 +107,7 @@ func Take(ctx context.Context, t Tree) (*Snapshot, error) {
 	if err := s.buildProducts(ctx, t.Editable, named); err != nil {
 		return nil, err
 	}
-	if err := s.leftOut(ctx, mentioned, with, above); err != nil {
+	if err := s.leftOut(ctx, mentioned, with); err != nil {
 		return nil, err
 	}
 	s.linkDatasets()
@@ -102,6 +115,10 @@ func Take(ctx context.Context, t Tree) (*Snapshot, error) {
 	s.beside(above)
 	if err := s.emptyDirectories(ctx); err != nil {
 		return nil, err
+	}
+	if t.Complete != nil {
+		s.measureRoom()
+		t.Complete(s)
 	}
 	if s.made, err = os.MkdirTemp("", "cvlab-git-"); err != nil {
 		return nil, fmt.Errorf("read the code: %w", err)
@@ -130,6 +147,9 @@ func (s *Snapshot) Open(f api.CodeFile) (*os.File, error) {
 	from := s.dir
 	if strings.HasPrefix(f.Path, codepath.GitDir+"/") || s.replaced[f.Path] {
 		from = s.made
+	}
+	if s.included[f.Path] && from == s.dir {
+		return os.Open(s.local(f.Path)) // it may lie behind an ignored symlink
 	}
 	root, err := os.OpenRoot(from)
 	if err != nil {
@@ -199,6 +219,9 @@ func (s *Snapshot) links() {
 		if !path.IsAbs(f.Link) && codepath.LeadsOut(f.Path, f.Link) {
 			f.Link = filepath.ToSlash(filepath.Join(s.dir, filepath.FromSlash(path.Dir(f.Path)), filepath.FromSlash(f.Link)))
 		}
+		if codepath.LeadsOut(f.Path, f.Link) {
+			s.targets[f.Path] = OnMachines(f.Link)
+		}
 		if _, err := os.Stat(filepath.Join(s.dir, filepath.FromSlash(f.Path))); err != nil {
 			s.note("%s is a broken symlink", f.Path)
 		}
@@ -221,73 +244,6 @@ func (s *Snapshot) pointers() {
 	}
 }
 
-// mostIgnored is the maximum size of an ignored file that is shipped because the command names it.
-// A larger file is read in place.
-const mostIgnored = 100 << 20
-
-// leftOut handles the paths that Git ignores. Data and paths that the run names are made available:
-// small files as copies, the rest as links to the originals. Other directories are shipped empty,
-// since programs write results into them.
-func (s *Snapshot) leftOut(ctx context.Context, mentioned, with, above []string) error {
-	entries, err := listDirectories(ctx, s.dir, "--ignored")
-	if err != nil {
-		return err
-	}
-	var others, linked []string
-	data := map[string][]string{} // by place
-	inData := s.ignoredData(entries)
-	for _, entry := range entries {
-		name, isDir := strings.CutSuffix(entry, "/")
-		isUnusedLitter := isLitter(name) && !names(mentioned, name)
-		if name == "" || isUnusedLitter || s.has(name) || s.inDataset(name) || s.behindLink(name) {
-			continue
-		}
-		at := filepath.Join(s.dir, filepath.FromSlash(name))
-		info, err := os.Stat(at)
-		if err != nil {
-			continue
-		}
-		asked := slices.ContainsFunc(with, func(w string) bool { return path.Clean(filepath.ToSlash(w)) == name })
-		isCopyable := !isDir && info.Mode().IsRegular() && (info.Size() <= mostIgnored || asked)
-		switch needed := asked || names(mentioned, name); {
-		case needed && isCopyable, isDir && asked:
-			if err := s.add(ctx, s.dir, name); err != nil {
-				return err
-			}
-		case needed || (info.IsDir() && codepath.IsDataName(path.Base(name))):
-			s.linkInside(name)
-			s.notePlace(name, "%s is ignored by git and not uploaded; runs read it from %s on machines where that path exists", name, at)
-		case inData[name]:
-			s.linkInside(name)
-			data[s.dataAbove(name)] = append(data[s.dataAbove(name)], entry)
-		case slices.ContainsFunc(above, func(ref string) bool { return names([]string{name}, ref) }):
-			s.linkInside(name)
-			linked = append(linked, entry)
-		case isDir:
-			s.Files = append(s.Files, emptyFile(name))
-			others = append(others, entry)
-		default:
-			others = append(others, name)
-		}
-	}
-	for _, place := range slices.Sorted(maps.Keys(data)) {
-		s.notePlace(place, linkedNote, s.dir, List(data[place]))
-	}
-	s.noteLinked(linked)
-	if len(others) > 0 {
-		s.note("not uploaded (ignored by git): %s; include one with --with PATH", List(s.fromStart(others)))
-	}
-	return nil
-}
-
-const linkedNote = "ignored by git, so runs read them from %s on machines where that path exists: %s"
-
-func (s *Snapshot) noteLinked(names []string) {
-	if len(names) > 0 {
-		s.note(linkedNote, s.dir, List(names))
-	}
-}
-
 // List joins the first names for a note, and counts the rest.
 func List(names []string) string {
 	if n := len(names); n > maxNoted {
@@ -299,14 +255,14 @@ func List(names []string) string {
 // maxNoted is the maximum number of names in a note.
 const maxNoted = 5
 
-// add adds a file, or all files of a directory, under root.
+// add adds a file, or all files of a directory, under root, except those that are already shipped.
 func (s *Snapshot) add(ctx context.Context, root, name string) error {
 	return filepath.WalkDir(filepath.Join(root, filepath.FromSlash(name)), func(at string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
 		}
 		below, err := filepath.Rel(root, at)
-		if err != nil {
+		if err != nil || s.has(filepath.ToSlash(below)) {
 			return err
 		}
 		f, err := lookAt(root, filepath.ToSlash(below))

@@ -58,13 +58,13 @@ func TestASnapshotHasWhatARunNeeds(t *testing.T) {
 		}
 	}
 	for path, want := range map[string]string{
-		".cvlab/inside/data": dir + "/data", ".cvlab/inside/weights": dir + "/weights", "side": filepath.Dir(dir) + "/elsewhere", ".cvlab/beside/datasets": filepath.Dir(dir) + "/datasets", "mnt": "/mnt/data",
+		".cvlab/inside/data": dir + "/data", "side": filepath.Dir(dir) + "/elsewhere", ".cvlab/beside/datasets": filepath.Dir(dir) + "/datasets", "mnt": "/mnt/data",
 	} {
 		if links[path] != want {
 			t.Errorf("%s leads to %q, want %q", path, links[path], want)
 		}
 	}
-	for _, want := range []string{"train.py", "model.pt", "results/.cvlab-empty", "logs/yesterday/.cvlab-empty", "tmp/a/b/.cvlab-empty", ".cvlab/git/HEAD"} {
+	for _, want := range []string{"train.py", "results/.cvlab-empty", "logs/yesterday/.cvlab-empty", "tmp/a/b/.cvlab-empty", ".cvlab/git/HEAD"} {
 		if !slices.Contains(files, want) {
 			t.Errorf("%s is not shipped: %v", want, files)
 		}
@@ -75,7 +75,7 @@ func TestASnapshotHasWhatARunNeeds(t *testing.T) {
 		}
 	}
 	said := strings.Join(s.Notes, "\n")
-	for _, want := range []string{"local.yaml, results/", "large.onnx is a Git LFS pointer", "side is a broken symlink", "weights is ignored by git"} {
+	for _, want := range []string{"large.onnx is a Git LFS pointer", "side is a broken symlink"} {
 		if !strings.Contains(said, want) {
 			t.Errorf("nobody says %q:\n%s", want, said)
 		}
@@ -88,7 +88,7 @@ func TestASnapshotHasWhatARunNeeds(t *testing.T) {
 	if !slices.Equal(s.Files, again.Files) {
 		t.Error("the same directory gives another snapshot the second time")
 	}
-	if with, err := Take(t.Context(), Tree{Dir: dir, With: []string{"weights", "local.yaml"}}); err != nil || !with.has("weights/yolo.bin") || !with.has("local.yaml") {
+	if with, err := Take(t.Context(), Tree{Dir: dir, With: []string{"weights", "local.yaml", "results/old.csv"}}); err != nil || len(with.Named) != 3 || !with.has("weights/yolo.bin") {
 		t.Errorf("--with: %v", err)
 	} else {
 		with.Close()
@@ -156,8 +156,8 @@ func TestCredentialsAreNotShipped(t *testing.T) {
 	if strings.Contains(s.Diff, "canary") || !strings.Contains(s.Diff, "train.py") || !s.has(".env.example") {
 		t.Errorf("%s\n%s", shipped(s.CodeSnapshot), s.Diff)
 	}
-	if said, want := strings.Join(s.Notes, "\n"), "not uploaded (credentials detected): .env, id_ed25519, server.pem; include one with --with FILE"; !strings.Contains(said, want) {
-		t.Errorf("nobody says %q:\n%s", want, said)
+	if got, want := s.Withheld(), []string{s.local(".env"), s.local("id_ed25519"), s.local("server.pem")}; !slices.Equal(got, want) {
+		t.Errorf("withholds %q, want %q", got, want)
 	}
 	// Git in the run neither reports the files as deleted nor has them in its objects. Refresh the
 	// index first, as every run does.

@@ -18,29 +18,29 @@ import (
 // in it.
 func (s *Snapshot) withhold(asked []string) {
 	s.remove(func(f api.CodeFile) bool {
-		if f.Link != "" || strings.HasPrefix(f.Path, api.CodeOwnFiles) || !s.hasCredentials(f) {
+		if f.Link != "" || strings.HasPrefix(f.Path, api.CodeOwnFiles) || !HasCredentials(s.local(f.Path)) {
 			return false
 		}
 		if slices.ContainsFunc(asked, func(w string) bool { return path.Clean(filepath.ToSlash(w)) == f.Path }) {
-			s.note("%s contains credentials but is uploaded because you specified it; only you and administrators can read it", f.Path)
+			s.Named = append(s.Named, s.Relative(s.local(f.Path)))
 			return false
 		}
 		s.withheld = append(s.withheld, f.Path)
 		return true
 	})
-	if n := len(s.withheld); n > 0 {
-		more := ""
-		if n > maxWithheld {
-			more = " and others"
-		}
-		s.note("not uploaded (credentials detected): %s%s; include one with --with FILE", strings.Join(s.fromStart(s.withheld[:min(n, maxWithheld)]), ", "), more)
-	}
 	s.Diff = credential.WithoutFiles(s.Diff, func(name, _ string) bool { return s.isWithheld(name) })
 }
 
-// maxWithheld is the maximum number of names to print. More than that usually means test data of a
-// project that handles keys.
-const maxWithheld = 20
+// Withheld returns the absolute paths of the files that are not shipped, although Git does not
+// ignore them.
+func (s *Snapshot) Withheld() (all []string) {
+	for _, name := range s.withheld {
+		if !s.has(name) {
+			all = append(all, s.local(name))
+		}
+	}
+	return all
+}
 
 // isWithheld reports whether a repository file must not reach a run in any form, even if it was
 // deleted locally.
@@ -48,20 +48,22 @@ func (s *Snapshot) isWithheld(name string) bool {
 	return slices.Contains(s.withheld, name) || (credential.IsFile(name) && !s.has(name))
 }
 
-func (s *Snapshot) hasCredentials(f api.CodeFile) bool {
-	if credential.IsFile(f.Path) {
+// HasCredentials reports whether a file on this computer holds credentials.
+func HasCredentials(local string) bool {
+	name := filepath.ToSlash(local)
+	if credential.IsFile(name) {
 		return true
 	}
-	if f.Size > credential.MostRead || f.Size == 0 || !credential.MayBeFile(f.Path) {
+	if !credential.MayBeFile(name) {
 		return false
 	}
-	file, err := os.Open(filepath.Join(s.dir, filepath.FromSlash(f.Path)))
+	file, err := os.Open(local)
 	if err != nil {
 		return false // the upload will report the error
 	}
 	defer file.Close()
-	text, err := io.ReadAll(io.LimitReader(file, credential.MostRead))
-	return err == nil && credential.InFile(f.Path, text)
+	text, err := io.ReadAll(io.LimitReader(file, credential.MostRead+1))
+	return err == nil && len(text) > 0 && len(text) <= credential.MostRead && credential.InFile(name, text)
 }
 
 // hideInIndex makes Git in a run treat the named missing files as unchanged.

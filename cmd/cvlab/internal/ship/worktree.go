@@ -241,8 +241,10 @@ func askPlain(ctx context.Context, dir string, question ...string) (string, erro
 		return "", fmt.Errorf("read the code: %w", err)
 	}
 	args := append([]string{"--git-dir=" + empty, "--work-tree=" + whole}, question...)
-	for _, pattern := range unwanted() {
-		args = append(args, "-x", pattern)
+	if question[0] == "ls-files" {
+		for _, pattern := range unwanted() {
+			args = append(args, "-x", pattern)
+		}
 	}
 	return ask(ctx, dir, args...)
 }

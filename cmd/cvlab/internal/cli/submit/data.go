@@ -1,17 +1,21 @@
 package submit
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/url"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/config"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/finddata"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
@@ -23,106 +27,143 @@ import (
 	"github.com/deveronica/cvlab/ui/api/client"
 )
 
-// dataSearch finds the directories from which a submission reads its data. A nil one finds nothing.
+// dataSearch finds what a submission reads besides its tracked code.
 type dataSearch struct {
-	ios  *term.IO
-	spec *fsm.Spec
-	// These query the cluster on their first call.
+	ios *term.IO
+	// request is the submission, which has its variables by the time of the search.
+	request *api.AddRequest
+	spec    *fsm.Spec
+	// kept are the datasets that a rerun has from its original.
+	kept []fsm.Input
+	// node is the name of this machine, or "".
+	node     string
+	isLaptop bool
+	// mayAsk is set if the user answers questions.
+	mayAsk bool
+	// registered queries the cluster on its first call.
 	registered func() []finddata.Dataset
-	localNode  func() (string, error)
+	// onSources, if set, receives the sources before they are searched.
+	onSources func([]ship.Source)
 
-	found finddata.Result
+	found   finddata.Result
+	shipped []string
 }
 
-// newDataSearch returns the search for a request, or nil if the user has turned it off.
-func newDataSearch(ctx context.Context, env *cli.Env, c *client.Client, r api.AddRequest) *dataSearch {
-	made, err := spec.Make(spec.Request(r), nil)
-	if err != nil || slices.Contains(made.Spec.LocalData, spec.NoLocalData) { // the server reports the error
-		return nil
+// newDataSearch returns the search for a request, whose command is h.
+func newDataSearch(ctx context.Context, env *cli.Env, c *client.Client, r *api.AddRequest, h submittedCommand) *dataSearch {
+	d := &dataSearch{ios: env.IO, request: r, spec: &fsm.Spec{Command: h.words, Config: h.text, LocalData: r.LocalData}}
+	if made, err := spec.Make(spec.Request(*r), nil); err == nil { // the server reports the error
+		d.spec = &made.Spec
 	}
-	return &dataSearch{
-		ios: env.IO, spec: &made.Spec,
-		// The submission reports an unreachable cluster.
-		registered: sync.OnceValue(func() []finddata.Dataset {
-			all, _ := client.Get[api.DatasetsAnswer](ctx, c, "/api/datasets", url.Values{"brief": {"1"}})
-			return finddata.Locate(all.Datasets)
-		}),
-		localNode: sync.OnceValues(func() (string, error) { return env.LocalNode(ctx, c) }),
-	}
+	// The submission reports an unreachable cluster.
+	node, err := env.LocalNode(ctx, c)
+	d.node = node
+	d.isLaptop = errors.Is(err, cli.ErrNoLocalNode)
+	d.registered = sync.OnceValue(func() []finddata.Dataset {
+		if slices.Contains(d.spec.LocalData, spec.NoLocalData) {
+			return nil
+		}
+		all, _ := client.Get[api.DatasetsAnswer](ctx, c, "/api/datasets", url.Values{"brief": {"1"}})
+		return finddata.Locate(all.Datasets)
+	})
+	return d
 }
 
 // directories returns the paths of all registered datasets.
 func (d *dataSearch) directories() (dirs []string) {
-	if d != nil {
-		for _, x := range d.registered() {
-			dirs = append(dirs, x.Dirs...)
-		}
+	for _, x := range d.registered() {
+		dirs = append(dirs, x.Dirs...)
 	}
 	return dirs
 }
 
-// search examines the submission with its code, which may be nil.
-func (d *dataSearch) search(code *ship.Snapshot, h submittedCommand) {
-	if d == nil {
-		return
-	}
-	s := finddata.Submission{Spec: d.spec, Code: code, Getenv: os.Getenv}
+// search examines the submission, and adds the files that it names to its code, which may be nil.
+func (d *dataSearch) search(ctx context.Context, code *ship.Snapshot, h submittedCommand) {
+	s := finddata.Submission{Spec: d.spec, Code: code, Getenv: os.Getenv, Kept: d.kept, OnMachine: d.node != ""}
+	s.Ask = func(local string) (bool, bool) { return d.ask(ctx, local) }
 	for _, file := range h.scripts() {
 		s.Named = append(s.Named, ship.Source{Name: file, Text: head(file, maxScript)})
 	}
-	if code == nil && len(s.Named) == 0 && len(spec.PathsOf(d.spec)) == 0 && !finddata.LoadsWeights(d.spec) {
+	if d.onSources != nil {
+		d.onSources(s.Sources())
+	}
+	s.Spec = d.withVariables()
+	d.found = finddata.Result{}
+	d.shipped = nil
+	if code == nil && len(s.Named) == 0 && len(spec.PathsOf(s.Spec)) == 0 && !finddata.LoadsWeights(s.Spec) {
 		return
 	}
-	if found := finddata.Find(s, d.registered()); len(found.Datasets)+len(found.LocalData) > 0 {
-		d.found = found
-	}
-	if code == nil {
-		return
-	}
-	for _, place := range code.Places() {
-		if spec.Overlapping(d.spec.Inputs, place.Path) != nil {
-			code.Provided(place)
-		}
+	d.found = finddata.Find(ctx, s, d.registered())
+	if code != nil {
+		d.shipped = slices.Compact(slices.Sorted(slices.Values(code.Named)))
 	}
 }
 
-// explains reports whether an absolute path is in a directory that the search has found.
+// withVariables returns the spec as if it set the variables that its sources read, since their paths
+// are inputs too.
+func (d *dataSearch) withVariables() *fsm.Spec {
+	s := *d.spec
+	s.Env = map[string]string{}
+	for _, name := range cmp.Or(d.request.Terminal, &fsm.Terminal{}).Variables {
+		if value, ok := d.request.Exported[name]; ok {
+			s.Env[name] = value
+		}
+	}
+	maps.Copy(s.Env, d.spec.Env)
+	return &s
+}
+
+// ask returns the user's answer to whether a path is an input, which is remembered for the current
+// directory.
+func (d *dataSearch) ask(ctx context.Context, local string) (isInput, answered bool) {
+	dir := ship.Resolve(".")
+	name := local
+	if below, ok := ship.Below(dir, filepath.Dir(local)); ok {
+		name = path.Join(below, filepath.Base(local))
+	}
+	answers := config.LoadInputAnswers()
+	if isInput, answered = answers[dir][name]; answered || !d.mayAsk {
+		return isInput, answered
+	}
+	isInput, err := d.ios.Confirm(ctx, term.Plain(name)+" may be an input of this run, or an output of an earlier training. Does the run need it?")
+	if err != nil {
+		d.mayAsk = false
+		return false, false
+	}
+	if err := answers.Record(dir, name, isInput); err != nil {
+		fmt.Fprintf(d.ios.Stderr, "warning: %v\n", err)
+	} else if file, err := config.InputAnswersPath(); err == nil {
+		fmt.Fprintf(d.ios.Stderr, "To change the answer later, edit %s\n", term.Plain(file))
+	}
+	return isInput, true
+}
+
+// explains reports whether an absolute path is in the data that the search has found.
 func (d *dataSearch) explains(name string) bool {
 	name = filepath.ToSlash(filepath.Clean(name))
-	return d != nil && slices.ContainsFunc(d.found.Datasets, func(f finddata.Found) bool { return subpath.Within(name, f.Input.Path) })
+	return slices.ContainsFunc(d.found.Datasets, func(f finddata.Found) bool { return subpath.Within(name, f.Input.Path) }) ||
+		slices.ContainsFunc(d.found.Directories, func(x fsm.Directory) bool { return subpath.Within(name, x.Path) })
 }
 
-// complete adds what was found to a request, and prints what the server cannot know about it.
-func (d *dataSearch) complete(r *api.AddRequest) {
-	if d == nil {
-		return
-	}
+// maxShipped is how many named files a submission lists.
+const maxShipped = 100
+
+// complete adds what was found to a request, and reports what the server cannot know about it.
+func (d *dataSearch) complete(p *report, r *api.AddRequest) {
+	t := *cmp.Or(r.Terminal, &fsm.Terminal{})
+	t.Node = d.node
+	t.Directories = d.found.Directories
+	t.Shipped = d.shipped[:min(len(d.shipped), maxShipped)]
+	t.Left = slices.Concat(t.Left, d.found.Left)
+	r.Terminal = &t
 	r.Datasets = slices.Clone(r.Datasets)
 	r.LocalData = slices.Concat(r.LocalData, d.found.LocalData)
-	var used []*finddata.Dataset
 	for _, f := range d.found.Datasets {
 		r.Datasets = append(r.Datasets, spec.FormatDataset(f.Input))
-		if !slices.Contains(used, f.Dataset) {
-			used = append(used, f.Dataset)
-		}
 	}
-	for _, in := range d.spec.Inputs {
-		all := d.registered()
-		i := slices.IndexFunc(all, func(x finddata.Dataset) bool {
-			return x.Name == in.Dataset.Name && (in.Dataset.Owner == "" || in.Dataset.Owner == x.Owner)
-		})
-		if i >= 0 && in.Version == 0 && !slices.Contains(used, &all[i]) {
-			used = append(used, &all[i])
-		}
-	}
-	for _, x := range used {
-		d.warnOutdated(x)
-	}
+	p.missed = d.found.Missed
 	d.noteUndecided()
-	if len(d.found.LocalData) == 0 {
-		return
-	}
-	if _, err := d.localNode(); errors.Is(err, cli.ErrNoLocalNode) {
+	if len(d.found.LocalData) > 0 && d.isLaptop {
 		fmt.Fprintf(d.ios.Stderr, "warning: this computer is not a machine of the cluster, so the run waits unless a machine also has %s.\n"+
 			"Copy the data to a machine, register it with cvlab dataset add NAME DIR --machine MACHINE, and pass --dataset NAME=PATH.\n"+
 			"If the program downloads its data, or does not need it, pass --local-data none.\n", term.Plain(ship.List(d.found.LocalData)))
@@ -140,21 +181,6 @@ func (d *dataSearch) noteUndecided() {
 	if len(names) > 0 {
 		fmt.Fprintf(d.ios.Stderr, "warning: the run could read any of the datasets %s, so a machine needs all of them (%s).\n"+
 			"To select one, pass for example --dataset %s\n", strings.Join(names, ", "), term.Size(uint64(total)), term.Plain(cmdline.ShellWord(d.found.Undecided[0].Ref)))
-	}
-}
-
-// warnOutdated warns if the current version of a dataset is not what its directory contains now.
-func (d *dataSearch) warnOutdated(x *finddata.Dataset) {
-	if x.Problem != "" {
-		fmt.Fprintf(d.ios.Stderr, "warning: dataset %s: %s\n", term.Plain(x.Ref), term.Plain(x.Problem))
-		return
-	}
-	if node, err := d.localNode(); err != nil || node != x.Node || x.Hub != "" {
-		return
-	}
-	if name := x.Modified(); name != "" {
-		fmt.Fprintf(d.ios.Stderr, "warning: %s was modified after version %d of dataset %s was recorded, and runs get that version; to include the change: cvlab dataset update %[3]s\n",
-			term.Plain(name), x.Versions[0].Version, term.Plain(x.Ref))
 	}
 }
 

@@ -24,9 +24,13 @@ func placeLike(ctx context.Context, env *cli.Env, c *client.Client, p *report, f
 		if err != nil {
 			return api.Added{}, err
 		}
-		if r.Code, _, err = shipDir(ctx, p, c, o.upload(ctx, dir)); err != nil {
+		q := api.AddRequest(r)
+		u := o.upload(ctx, &q, dir)
+		if q.Code, _, err = shipDir(ctx, p, c, u); err != nil {
 			return api.Added{}, err
 		}
+		o.complete(p, u, &q)
+		r = api.LikeRequest(q)
 	}
 	r.Followed = true
 	return p.submit(&r.Key, func() (api.Added, error) { return c.Like(ctx, id, r) })

@@ -2,6 +2,7 @@ package submit
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"os"
@@ -14,6 +15,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
 )
@@ -28,6 +30,8 @@ type original struct {
 	// request and command are what submitting its command from this terminal would begin with.
 	request api.AddRequest
 	command submittedCommand
+	// mayAsk is set if the user answers questions.
+	mayAsk bool
 }
 
 // readOriginal fetches an experiment. argv, if any, replaces its command.
@@ -68,16 +72,67 @@ func (o *original) codeDir(ctx context.Context) string {
 	return roots[0]
 }
 
-// upload returns the upload of dir in place of the code.
-func (o *original) upload(ctx context.Context, dir string) upload {
+// upload returns the upload of dir in place of the code, for the request q.
+func (o *original) upload(ctx context.Context, q *api.AddRequest, dir string) upload {
 	r := o.request
 	r.Environment = o.Spec.Environment
 	u := newUpload(&submitFlags{}, r, o.command, dir)
 	u.fixed = true
 	u.former = ship.OriginOf(o.code)
 	u.formerFiles = o.code.Files
-	u.data = newDataSearch(ctx, o.env, o.c, o.request)
+	r.Datasets = q.Datasets
+	r.LocalData = slices.Concat(o.Spec.LocalData, q.LocalData)
+	r.Env = q.Env
+	u.data = newDataSearch(ctx, o.env, o.c, &r, o.command)
+	u.data.request = q
+	u.data.mayAsk = o.mayAsk
+	u.data.spec.Config = o.Config
+	u.data.spec.Script = strings.Join(slices.Concat(q.Set, o.inheritedText(u.former.Roots)), "\n")
+	for _, in := range o.Spec.Inputs {
+		if in.Dataset != "" {
+			u.data.kept = append(u.data.kept, fsm.Input{Kind: fsm.TreeDataset, Path: in.Path})
+		}
+	}
 	return u
+}
+
+// inheritedText returns the lines that name a rerun's inputs, besides its command and config: its
+// script and, since the values of variables are never shown, the data outside the code's roots.
+func (o *original) inheritedText(roots []string) (lines []string) {
+	for _, option := range o.Spec.Options {
+		var script string
+		if option.Key == "script" && json.Unmarshal(option.Value, &script) == nil {
+			lines = append(lines, script)
+		}
+	}
+	hasVariables := len(o.Spec.Env) > 0 || len(o.variables()) > 0
+	for _, in := range o.Spec.InputList {
+		isInCode := slices.ContainsFunc(roots, func(root string) bool { return subpath.Within(in.Name, root) })
+		if hasVariables && in.Way == api.WayData && in.Kind == api.InputPath && !isInCode {
+			lines = append(lines, `"`+in.Name+`"`)
+		}
+	}
+	return lines
+}
+
+// variables returns the names of the terminal's variables that the experiment reads.
+func (o *original) variables() (names []string) {
+	for _, in := range o.Spec.InputList {
+		if in.Kind == api.InputVariable && in.Way == api.WayShipped {
+			names = append(names, in.Name)
+		}
+	}
+	return names
+}
+
+// complete adds the inputs of new code to q. Unless q has variables of its own, it lists the
+// original's, which the run inherits.
+func (o *original) complete(p *report, u upload, q *api.AddRequest) {
+	inherits := q.Terminal == nil
+	u.data.complete(p, q)
+	if inherits {
+		q.Terminal.Variables = o.variables()
+	}
 }
 
 // snapshots returns the directories of the experiment's environment snapshots.
@@ -131,8 +186,9 @@ func (o *original) changedFiles(ctx context.Context) []string {
 	if dir == "" {
 		return nil
 	}
-	u := o.upload(ctx, dir)
-	s, err := ship.Take(ctx, u.tree(dir, u.former.Start))
+	u := o.upload(ctx, &api.AddRequest{}, dir)
+	u.data.mayAsk = false
+	s, err := ship.Take(ctx, u.tree(ctx, dir, u.former.Start))
 	if err != nil {
 		return nil
 	}

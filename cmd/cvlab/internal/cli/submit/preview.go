@@ -3,6 +3,7 @@ package submit
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -15,30 +16,30 @@ import (
 	"github.com/deveronica/cvlab/ui/api/client"
 )
 
-// preview says what a submission would make, and makes nothing.
-func preview(ctx context.Context, p *report, c *client.Client, r api.AddRequest, u upload) error {
-	ios := p.ios
-	var s *ship.Snapshot
-	var code string
-	if r.Code == "" {
-		var err error
-		if s, code, err = u.take(ctx, ios); err != nil {
-			return err
-		}
-		p.notes(u.notes(s))
-	}
-	if s != nil {
-		defer s.Close()
-	}
-	u.data.complete(&r)
-	made, err := c.Preview(ctx, r)
+// previewUpload notes what u would ship, and returns its closed snapshot, if any.
+func previewUpload(ctx context.Context, p *report, u upload) (*ship.Snapshot, error) {
+	s, dir, err := u.take(ctx, p.ios)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if s != nil {
-		fmt.Fprintf(ios.Stderr, "Would upload %s: %s\n", term.Plain(code), term.Plain(s.Summary()))
+	p.notes(u.notes(s))
+	if s == nil {
+		return nil, nil
 	}
-	return p.printPreview(made)
+	p.unshipped = fmt.Sprintf("code %s (%s)", dir, s.Summary())
+	return s, s.Close()
+}
+
+// printInputs prints the inputs of a preview, with the code that it has not shipped.
+func (p *report) printInputs(list []api.ListedInput) {
+	if p.unshipped != "" {
+		list = slices.DeleteFunc(slices.Clone(list), func(in api.ListedInput) bool { return in.Kind == api.InputCode })
+		list = slices.Insert(list, 0, api.ListedInput{Way: api.WayShipped, Sentence: p.unshipped})
+	}
+	if len(list) > 0 {
+		fmt.Fprintln(p.ios.Stdout, "\ninputs:")
+	}
+	display.InputList(func(way, text string) { fmt.Fprintf(p.ios.Stdout, "  %-12s %s\n", way, term.Plain(text)) }, list)
 }
 
 func (p *report) printPreview(made api.Preview) error {
@@ -46,9 +47,8 @@ func (p *report) printPreview(made api.Preview) error {
 	if ios.JSON {
 		return ios.PrintJSON(made)
 	}
-	p.finish("Would use", api.Added{
-		Warnings: made.Warnings, Filled: made.Filled, Supplied: made.Supplied, Secrets: made.Secrets, ChosenFiles: made.Spec.ChosenFiles, Inputs: made.Spec.Inputs,
-	})
+	p.missed = nil // the list has them
+	p.finish("Would use", api.Added{Warnings: made.Warnings, Filled: made.Filled, Supplied: made.Supplied, Secrets: made.Secrets, ChosenFiles: made.Spec.ChosenFiles})
 	each := ""
 	if made.Count > 1 {
 		each = "each "
@@ -62,6 +62,7 @@ func (p *report) printPreview(made api.Preview) error {
 			fmt.Fprintln(ios.Stdout, term.Plain(made.Fits.StartText(time.Now())))
 		}
 	}
+	p.printInputs(made.Spec.InputList)
 	if s := made.Search; s != nil {
 		fmt.Fprintln(ios.Stdout)
 		results.PrintSearchPlan(ios, s)

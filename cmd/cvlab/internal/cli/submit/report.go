@@ -24,6 +24,10 @@ type report struct {
 	ios *term.IO
 	// uses holds the parts of that line, and warned the warnings that are already printed.
 	uses, warned []string
+	// missed names the files that stay behind although the runs may need them.
+	missed []string
+	// unshipped describes the code that a preview has read, but not uploaded.
+	unshipped string
 	// repeated is set if the previous submission had the same directory and notes.
 	repeated bool
 	// followed is set if the command goes on to show the output.
@@ -125,6 +129,9 @@ func (p *report) finish(verb string, a api.Added) {
 	p.useDatasets(a.Inputs)
 	if len(a.Secrets) > 0 {
 		p.use("secrets: %s", api.SecretsText(a.Secrets))
+	}
+	if len(p.missed) > 0 {
+		p.use("left behind: %s (to ship one: --with PATH)", ship.List(p.missed))
 	}
 	if len(p.uses) > 0 {
 		fmt.Fprintln(p.ios.Stderr, verb, term.Plain(strings.Join(p.uses, "; ")))

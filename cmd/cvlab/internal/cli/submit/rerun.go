@@ -74,6 +74,7 @@ func rerun(ctx context.Context, env *cli.Env, f *submitFlags, id uint64, current
 	}
 	p := newReport(env.IO, c)
 	q := api.AddRequest(f.request)
+	o.mayAsk = f.mayAsk(env.IO)
 	if err := o.replaceSetting(ctx, p, &q, current, f.dryRun); err != nil {
 		return err
 	}
@@ -139,9 +140,9 @@ func RetryCurrent(ctx context.Context, env *cli.Env, c *client.Client, ids []uin
 // replaceSetting ships the directory q.Code and, if current is set, whatever else the user's code
 // and environment consist of. It completes q with them, and says what stays as in the original.
 func (o *original) replaceSetting(ctx context.Context, p *report, q *api.AddRequest, current, dryRun bool) (err error) {
-	u := o.upload(ctx, q.Code)
+	u := o.upload(ctx, q, q.Code)
 	if current && u.dir == "" {
-		if u, err = o.currentUpload(ctx); err != nil {
+		if u, err = o.currentUpload(ctx, q); err != nil {
 			return err
 		}
 	}
@@ -154,6 +155,9 @@ func (o *original) replaceSetting(ctx context.Context, p *report, q *api.AddRequ
 	}
 	if err != nil {
 		return err
+	}
+	if current || shipped != nil {
+		o.complete(p, u, q)
 	}
 	var covered []string
 	if current && q.Environment+q.Image == "" {
@@ -177,15 +181,15 @@ func (o *original) replaceSetting(ctx context.Context, p *report, q *api.AddRequ
 
 // currentUpload returns the upload of the directory from which the code was shipped or, without one
 // on this computer, of what a new submission of the command would ship.
-func (o *original) currentUpload(ctx context.Context) (upload, error) {
+func (o *original) currentUpload(ctx context.Context, q *api.AddRequest) (upload, error) {
 	if dir := o.codeDir(ctx); dir != "" {
-		return o.upload(ctx, dir), nil
+		return o.upload(ctx, q, dir), nil
 	}
 	dir, err := codeDir(&submitFlags{}, o.command)
 	if err == nil && dir == "" && o.Spec.Code != "" {
 		err = exitcode.Usagef("Cannot find the code of run %d on this computer. Name its directory: cvlab rerun %[1]d --current --code DIR", o.ID)
 	}
-	u := o.upload(ctx, dir)
+	u := o.upload(ctx, q, dir)
 	u.fixed = len(u.former.Roots) > 0
 	return u, err
 }
@@ -222,15 +226,4 @@ func (o *original) currentEnvironments(ctx context.Context, q *api.AddRequest, c
 		q.Environment = dirs[0]
 	}
 	return dirs
-}
-
-// previewUpload prints what u would ship, and returns its closed snapshot, if any.
-func previewUpload(ctx context.Context, p *report, u upload) (*ship.Snapshot, error) {
-	s, dir, err := u.take(ctx, p.ios)
-	if s == nil {
-		return nil, err
-	}
-	p.notes(u.notes(s))
-	fmt.Fprintf(p.ios.Stderr, "Would upload %s: %s\n", term.Plain(dir), term.Plain(s.Summary()))
-	return s, s.Close()
 }

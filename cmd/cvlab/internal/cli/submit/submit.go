@@ -31,6 +31,9 @@ type submitFlags struct {
 	fill, follow, dryRun, yes bool
 }
 
+// mayAsk reports whether somebody answers the questions of a submission.
+func (f *submitFlags) mayAsk(ios *term.IO) bool { return !f.yes && term.IsTerminal(ios.Stdin) }
+
 func runCommand(env *cli.Env) *cobra.Command {
 	f := &submitFlags{}
 	c := &cobra.Command{
@@ -111,14 +114,19 @@ func place(ctx context.Context, env *cli.Env, c *client.Client, p *report, f *su
 	here.warnDroppedHooks(&request, at, environments)
 	suggestSbatch(env.IO, &request, at)
 	u := newUpload(f, request, at, code)
-	u.data = newDataSearch(ctx, env, c, request)
+	u.data = newDataSearch(ctx, env, c, &request, at)
+	u.data.mayAsk = f.mayAsk(env.IO)
 	var shipped *ship.Snapshot
 	// The server checks and completes a config by the kit that will read it, also for a preview.
 	if !f.dryRun || (at.kit && code != "") {
-		if request.Code, shipped, err = shipDir(ctx, p, c, u); err != nil {
-			return added, "", err
-		}
+		request.Code, shipped, err = shipDir(ctx, p, c, u)
+	} else {
+		_, err = previewUpload(ctx, p, u)
 	}
+	if err != nil {
+		return added, "", err
+	}
+	u.data.complete(p, &request)
 	if f.fill {
 		if err := fill(ctx, env.IO, c, &request); err != nil {
 			return added, "", err
@@ -127,9 +135,12 @@ func place(ctx context.Context, env *cli.Env, c *client.Client, p *report, f *su
 	if f.dryRun {
 		covered := previewSnapshots(ctx, env, c, environments)
 		p.useInPlace(request, covered)
-		return added, "", preview(ctx, p, c, withPending(request, covered), u)
+		made, err := c.Preview(ctx, withPending(request, covered))
+		if err != nil {
+			return added, "", err
+		}
+		return added, "", p.printPreview(made)
 	}
-	u.data.complete(&request)
 	p.preview = func() (api.Preview, error) { return c.Preview(ctx, withPending(request, environments)) }
 	covered, err := snapshotEnvironments(ctx, env, c, p, &request, environments, shipped)
 	if err != nil {

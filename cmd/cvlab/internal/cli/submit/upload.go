@@ -29,7 +29,7 @@ type upload struct {
 	// former is the origin of the code that a rerun replaces, and formerFiles are its files.
 	former      pathref.Origin
 	formerFiles []api.CodeFile
-	// data searches the submission for data directories.
+	// data searches the submission for its other inputs.
 	data *dataSearch
 }
 
@@ -62,14 +62,16 @@ func (u upload) take(ctx context.Context, ios *term.IO) (*ship.Snapshot, string,
 		}
 	}
 	if s == nil && dir != "" {
-		if s, err = ship.Take(ctx, u.tree(dir, "")); err != nil {
+		if s, err = ship.Take(ctx, u.tree(ctx, dir, "")); err != nil {
 			if u.dir != "" {
 				return nil, "", err
 			}
 			fmt.Fprintf(ios.Stderr, "warning: cannot upload it either: %s\n", term.PlainLines(err.Error()))
 		}
 	}
-	u.data.search(s, u.command)
+	if s == nil {
+		u.data.search(ctx, nil, u.command)
+	}
 	warnOfDocker(ios, u.command)
 	return s, dir, nil
 }
@@ -95,9 +97,12 @@ func (u upload) takeWidest(ctx context.Context, t ship.Tree) (*ship.Snapshot, er
 	return s, nil
 }
 
-func (u upload) tree(dir, start string) ship.Tree {
-	mentioned := append(u.command.pieces(), valuesOf(u.command.text)...)
-	return ship.Tree{Dir: dir, Start: start, Mentioned: mentioned, With: u.with, Editable: u.editable.Paths, FormerRoots: u.former.Roots, FormerFiles: u.formerFiles, Datasets: u.data.directories()}
+func (u upload) tree(ctx context.Context, dir, start string) ship.Tree {
+	return ship.Tree{
+		Dir: dir, Start: start, Mentioned: append(u.command.pieces(), valuesOf(u.command.text)...), With: u.with, Editable: u.editable.Paths,
+		FormerRoots: u.former.Roots, FormerFiles: u.formerFiles, Datasets: u.data.directories(), OnMachine: u.data.node != "",
+		Complete: func(s *ship.Snapshot) { u.data.search(ctx, s, u.command) },
+	}
 }
 
 // fallback returns the directory to ship if t cannot be, or "".
@@ -112,10 +117,10 @@ func (u upload) fallback(t ship.Tree) string {
 func (u upload) widest(ctx context.Context) (ship.Tree, bool) {
 	if start := u.former.Start; start != "" && u.dir != "" {
 		if info, err := os.Stat(filepath.Join(u.dir, start)); err == nil && info.IsDir() {
-			return u.tree(ship.Resolve(u.dir), start), true
+			return u.tree(ctx, ship.Resolve(u.dir), start), true
 		}
 		root, ok := strings.CutSuffix(ship.Resolve(u.dir), filepath.FromSlash("/"+start))
-		return u.tree(root, start), ok && !ship.TooBroad(root)
+		return u.tree(ctx, root, start), ok && !ship.TooBroad(root)
 	}
 	if u.fixed || (len(u.command.words) == 0 && u.dir == "") {
 		return ship.Tree{}, false
@@ -130,13 +135,13 @@ func (u upload) widest(ctx context.Context) (ship.Tree, bool) {
 	inRoot := func(name string) bool { return contains(root, name) }
 	switch {
 	case u.dir != "":
-		return u.tree(root, start), start != ""
+		return u.tree(ctx, root, start), start != ""
 	case !ship.TooBroad(root) && (slices.ContainsFunc(scripts, inRoot) || slices.ContainsFunc(u.editable.Paths, inRoot) || u.command.usesProject(root)):
-		return u.tree(root, start), true
+		return u.tree(ctx, root, start), true
 	}
 	for _, file := range scripts {
 		if root := projectOf(ctx, file); root != "" && filepath.IsAbs(file) && cmdline.IsScript(file) {
-			return u.tree(root, ""), true
+			return u.tree(ctx, root, ""), true
 		}
 	}
 	return ship.Tree{}, false

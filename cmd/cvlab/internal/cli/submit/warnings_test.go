@@ -46,7 +46,7 @@ func TestUndecidedDatasetsAreNamedWithSizesAndAFlag(t *testing.T) {
 	var out strings.Builder
 	d := dataSearch{ios: &term.IO{Stderr: &out}, spec: &fsm.Spec{}}
 	d.found.Undecided = []*finddata.Dataset{sized("bo/big", 3<<30), sized("small", 1<<30)}
-	d.complete(&api.AddRequest{})
+	d.complete(&report{}, &api.AddRequest{})
 	for _, want := range []string{"bo/big (3.0 GiB), small (1.0 GiB)", "(4.0 GiB)", "--dataset bo/big"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("the warning lacks %q: %s", want, &out)

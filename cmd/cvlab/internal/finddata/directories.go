@@ -1,0 +1,317 @@
+package finddata
+
+import (
+	"cmp"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
+	"github.com/deveronica/cvlab/executor/lib/localdata"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
+	"github.com/deveronica/cvlab/fsm/spec"
+)
+
+// This file divides what a run reads into datasets, data that follows it, and data that restricts it.
+
+const (
+	// maxListed is how many entries of one directory are listed. Beyond that, the directory itself is.
+	maxListed = 8
+	// maxDirectories is the maximum length of Result.Directories, and of the Only of each.
+	maxDirectories = 100
+)
+
+// directory is a local path that a run may read. It may also be a file.
+type directory struct {
+	// reached is the run's path for it.
+	reached, local string
+	// below are the paths in it that the run reads, where "" is all of it, and written those that it
+	// only writes.
+	below, written []string
+	// isData is set if its entries are separate datasets, as in data/.
+	isData bool
+	// mayBeEmpty is set if it follows even without content, because runs fill it.
+	mayBeEmpty bool
+	// optional is set if it is probably not data, unless it is registered.
+	optional bool
+}
+
+// visit records the datasets and the other data in a directory.
+func (f *finder) visit(d directory) {
+	for _, found := range f.unprovided(d) {
+		local := found.Path
+		found.Path = ship.OnMachines(local)
+		if f.Code != nil && !filepath.IsAbs(d.reached) {
+			found.Path, _ = f.Code.Reach(local)
+		}
+		switch {
+		case d.optional:
+		case f.canFollow(local):
+			f.Directories = append(f.Directories, found)
+		default:
+			f.LocalData = append(f.LocalData, found.Path)
+		}
+	}
+}
+
+// canFollow reports whether other machines can get a copy of a path. File servers are used in place,
+// and so is a dataset that cannot stand for its directory.
+func (f *finder) canFollow(local string) bool {
+	if !f.OnMachine || localdata.Shared(local) {
+		return false
+	}
+	dataset, _ := f.datasetOf(local)
+	return dataset == nil
+}
+
+// unprovided adds the datasets in a directory, and returns its other data by local paths.
+func (f *finder) unprovided(d directory) []fsm.Directory {
+	other := spec.Overlapping(f.inputs, d.reached)
+	inPlace := slices.ContainsFunc(f.Spec.LocalData, func(dir string) bool { return subpath.Within(ship.OnMachines(d.local), dir) })
+	if inPlace || (other != nil && subpath.Within(d.reached, other.Path)) {
+		return nil
+	}
+	target, isShipped := f.shipped[d.local]
+	partly := isShipped && target == ""
+	if info, err := os.Stat(d.local); err == nil && !info.IsDir() {
+		if !info.Mode().IsRegular() || (partly && !filepath.IsAbs(d.reached)) {
+			return nil
+		}
+		return []fsm.Directory{{Path: d.local, File: true}}
+	}
+	if len(d.below) > 0 && other == nil && f.provideAt(d) {
+		return nil
+	}
+	dataset, _ := f.datasetOf(d.local)
+	follows := f.canFollow(d.local)
+	whole := slices.Contains(d.below, "")
+	isMixed := other != nil || (dataset == nil && f.leadsToDataset(d.local)) || (follows && f.hasPartInPlace(d.local))
+	switch {
+	case isMixed || partly || (!follows && d.isData && !whole):
+		return f.unprovidedEntries(d, isMixed)
+	case follows && (d.mayBeEmpty || localdata.Holds(d.local)):
+		return withTargets(fsm.Directory{Path: d.local, Only: d.only()})
+	case len(d.below) > 0 && localdata.Holds(d.local):
+		return []fsm.Directory{{Path: d.local}}
+	}
+	return nil
+}
+
+// provideAt adds the dataset that stands for a directory, if there is one.
+func (f *finder) provideAt(d directory) bool {
+	for _, name := range spellings(d.local) { // the user has put a dataset where the path leads
+		if in := spec.Overlapping(f.Spec.Inputs, name); in != nil && subpath.Within(name, in.Path) {
+			i := slices.IndexFunc(f.registered, func(x Dataset) bool { return x.Name == in.Dataset.Name && cmp.Or(in.Dataset.Owner, x.Owner) == x.Owner })
+			if i >= 0 && f.provide(&f.registered[i], strings.TrimPrefix(in.Sub+name[len(in.Path):], "/"), d.reached) {
+				return true
+			}
+		}
+	}
+	dataset, sub := f.datasetOf(d.local)
+	return dataset != nil && f.standsFor(dataset, d.local) && f.provide(dataset, sub, d.reached)
+}
+
+// only returns the entries to which a copy of d can be limited, or nil.
+func (d directory) only() (entries []string) {
+	if !d.isData || slices.Contains(d.below, "") {
+		return nil
+	}
+	for _, name := range slices.Concat(d.below, d.written) {
+		first, _, _ := strings.Cut(name, "/")
+		entries = append(entries, first)
+	}
+	return entries
+}
+
+// withTargets returns a directory with the targets of its entries that link out of it, since a copy
+// has only the links.
+func withTargets(d fsm.Directory) []fsm.Directory {
+	all := []fsm.Directory{d}
+	for _, e := range localdata.Entries(d.Path) {
+		if e.Type() != os.ModeSymlink || (len(d.Only) > 0 && !slices.Contains(d.Only, e.Name())) {
+			continue
+		}
+		target, _ := os.Readlink(filepath.Join(d.Path, e.Name())) // it was just listed
+		if !filepath.IsAbs(target) {
+			target = filepath.Join(d.Path, target)
+		}
+		if isData := isFile(target) || localdata.Holds(target); isData && !isSoftware(target) && !subpath.Within(d.Path, target) {
+			all = append(all, fsm.Directory{Path: filepath.Clean(target), File: isFile(target)})
+		}
+	}
+	return all
+}
+
+// hasPartInPlace reports whether a directory contains local data or an entry on a file server.
+func (f *finder) hasPartInPlace(local string) bool {
+	isInside := func(dir string) bool { return subpath.Within(dir, ship.OnMachines(local)) }
+	linksToServer := func(e os.DirEntry) bool {
+		return e.Type() == os.ModeSymlink && localdata.Shared(filepath.Join(local, e.Name()))
+	}
+	return slices.ContainsFunc(f.Spec.LocalData, isInside) || slices.ContainsFunc(localdata.Entries(local), linksToServer)
+}
+
+// standsFor reports whether a dataset may replace a local directory in it. It must not divert the
+// command's output or hide newer code, and another user's version must not hide any change.
+func (f *finder) standsFor(d *Dataset, local string) bool {
+	for name := range f.shipped {
+		if !subpath.Within(filepath.ToSlash(name), filepath.ToSlash(local)) {
+			continue
+		}
+		if info, err := os.Lstat(name); err == nil && info.Mode().IsRegular() && info.ModTime().After(d.Versions[0].CreatedAt) {
+			return false
+		}
+	}
+	return !f.written[d.Ref] && (d.own() || (d.Problem == "" && d.Modified() == ""))
+}
+
+// leadsToDataset reports whether a dataset is below a directory, or linked from it.
+func (f *finder) leadsToDataset(local string) bool {
+	return len(f.registeredBelow(local)) > 0 || (len(f.registered) > 0 && slices.ContainsFunc(localdata.Entries(local), func(e os.DirEntry) bool {
+		if e.Type() != os.ModeSymlink {
+			return false
+		}
+		d, _ := f.datasetOf(filepath.Join(local, e.Name()))
+		return d != nil
+	}))
+}
+
+// entriesOf returns the paths that a run reads in each entry of a directory. An entry that it only
+// writes has none.
+func (f *finder) entriesOf(d directory) map[string][]string {
+	below := map[string][]string{}
+	for _, name := range d.written {
+		first, _, _ := strings.Cut(name, "/")
+		below[first] = nil
+	}
+	for _, name := range d.below {
+		if first, rest, _ := strings.Cut(name, "/"); first != "" {
+			below[first] = append(below[first], rest)
+		}
+	}
+	if !slices.Contains(d.below, "") {
+		return below
+	}
+	names := f.requestedBelow(d) // that ends the guessing
+	if len(names) == 0 {
+		names = f.registeredBelow(d.local)
+		for _, e := range localdata.Entries(d.local) {
+			names = append(names, e.Name())
+		}
+	}
+	for _, name := range slices.DeleteFunc(names, localdata.IsPlaceholder) {
+		below[name] = []string{""}
+	}
+	return below
+}
+
+// unprovidedEntries is unprovided for the entries of a directory. isMixed means that the directory
+// cannot follow as a whole.
+func (f *finder) unprovidedEntries(d directory, isMixed bool) []fsm.Directory {
+	if slices.Contains(d.below, "") && len(f.requestedBelow(d)) == 0 {
+		defer f.noteUndecided(len(f.Datasets))
+	}
+	below := f.entriesOf(d)
+	var all []fsm.Directory
+	for _, name := range slices.Sorted(maps.Keys(below)) {
+		entry := directory{reached: path.Join(d.reached, name), local: filepath.Join(d.local, name), below: below[name]}
+		if d.mayBeEmpty && path.Ext(name) == "" {
+			_, entry.mayBeEmpty = f.Code.Reach(entry.local)
+		}
+		all = append(all, f.unprovided(entry)...)
+	}
+	// Beside datasets, a file is usually the archive that one came from.
+	if spec.Overlapping(f.inputs, d.reached) != nil {
+		all = slices.DeleteFunc(all, func(x fsm.Directory) bool {
+			return x.File && filepath.Dir(x.Path) == d.local && len(references(f.allSources(), filepath.Base(x.Path))) == 0
+		})
+	}
+	follows := f.canFollow(d.local)
+	if len(all) <= maxListed || (follows && isMixed) {
+		return all
+	}
+	if follows {
+		return withTargets(fsm.Directory{Path: d.local, Only: d.only()})
+	}
+	return []fsm.Directory{{Path: d.local}}
+}
+
+// settle merges nested paths. A directory that cannot be listed, or that contains something that is
+// provided in another way, restricts the run instead.
+func (f *finder) settle() {
+	slices.SortStableFunc(f.Directories, func(a, b fsm.Directory) int { return len(a.Path) - len(b.Path) })
+	provided := slices.Concat(f.Spec.LocalData, f.LocalData)
+	for _, in := range f.inputs {
+		provided = append(provided, in.Path)
+	}
+	var kept []fsm.Directory
+	for _, d := range f.Directories {
+		outer := slices.IndexFunc(kept, func(o fsm.Directory) bool { return subpath.Within(d.Path, o.Path) })
+		switch {
+		case slices.ContainsFunc(provided, func(dir string) bool { return subpath.Within(d.Path, dir) }):
+		case outer >= 0:
+			widen(&kept[outer], d)
+		case slices.ContainsFunc(provided, func(dir string) bool { return subpath.Within(dir, d.Path) }):
+			f.LocalData = append(f.LocalData, d.Path)
+			provided = append(provided, d.Path)
+		default:
+			kept = append(kept, d)
+		}
+	}
+	// The directory with the most entries gives way first.
+	for len(kept) > maxDirectories {
+		count := map[string]int{}
+		for _, d := range kept {
+			count[path.Dir(d.Path)]++
+		}
+		dir := slices.MaxFunc(slices.Sorted(maps.Keys(count)), func(a, b string) int { return count[a] - count[b] })
+		kept = slices.DeleteFunc(kept, func(d fsm.Directory) bool { return subpath.Within(d.Path, dir) })
+		f.LocalData = append(f.LocalData, dir)
+	}
+	for i, d := range kept {
+		kept[i].Only = slices.Compact(slices.Sorted(slices.Values(d.Only)))
+		if len(kept[i].Only) > maxDirectories {
+			kept[i].Only = nil
+		}
+	}
+	slices.SortFunc(kept, func(a, b fsm.Directory) int { return strings.Compare(a.Path, b.Path) })
+	f.Directories = kept
+	f.LocalData = f.outermost(f.LocalData)
+}
+
+// widen makes the copy of a directory include a path in it.
+func widen(outer *fsm.Directory, d fsm.Directory) {
+	switch entry, _, _ := strings.Cut(strings.TrimPrefix(d.Path[len(outer.Path):], "/"), "/"); {
+	case len(outer.Only) == 0:
+	case entry != "":
+		outer.Only = append(outer.Only, entry)
+	case len(d.Only) == 0:
+		outer.Only = nil
+	default:
+		outer.Only = append(outer.Only, d.Only...)
+	}
+}
+
+// outermost returns the paths that lie neither in another, nor in the requested local data. Many
+// entries of one directory become that directory.
+func (f *finder) outermost(paths []string) (kept []string) {
+	count := map[string]int{}
+	paths = slices.Compact(slices.Sorted(slices.Values(paths)))
+	for _, name := range paths {
+		count[path.Dir(name)]++
+	}
+	for _, name := range paths {
+		if count[path.Dir(name)] > maxListed {
+			name = path.Dir(name)
+		}
+		covers := func(dir string) bool { return subpath.Within(name, dir) }
+		if !slices.ContainsFunc(kept, covers) && !slices.ContainsFunc(f.Spec.LocalData, covers) {
+			kept = append(kept, name)
+		}
+	}
+	return kept
+}

@@ -1,0 +1,159 @@
+//go:build unix
+
+package finddata
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
+	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+// describe lists the inputs that were found: +shipped, data[only], file!, local? and -left.
+func describe(found Result, code *ship.Snapshot, home string) string {
+	var all []string
+	for _, name := range slices.Sorted(slices.Values(code.Named)) {
+		all = append(all, "+"+name)
+	}
+	for _, f := range found.Datasets {
+		all = append(all, spec.FormatDataset(f.Input))
+	}
+	for _, d := range found.Directories {
+		switch {
+		case d.File:
+			all = append(all, d.Path+"!")
+		case len(d.Only) > 0:
+			all = append(all, fmt.Sprint(d.Path, d.Only))
+		default:
+			all = append(all, d.Path)
+		}
+	}
+	for _, dir := range found.LocalData {
+		all = append(all, dir+"?")
+	}
+	for _, left := range found.Left {
+		all = append(all, "-"+left.Name)
+	}
+	return strings.ReplaceAll(strings.Join(all, " "), home, "@")
+}
+
+// The cases that name a published program have its way of using a path, which requires a rule.
+func TestWhatFollowsFromAMachine(t *testing.T) {
+	needs.Program(t, "git", "git")
+	const pets, old = "p/data/pets/1.png p/data/junk/a ", "p/runs/a/best.pt p/runs/a/last.pt p/runs/b/best.pt "
+	const trains = "if exists('out/ckpt.pt'): load(join(out_dir, 'ckpt.pt'))\nout_dir = 'out'\ntorch.save(state, join(out_dir, 'ckpt.pt'))"
+	type texts = map[string]string
+	var many string
+	for i := range manyFiles {
+		many += fmt.Sprintf("p/images/%d.png ", i)
+	}
+	for name, c := range map[string]struct {
+		files, ignored, script, args, registered, large string
+		texts                                           texts
+		want, linked                                    string
+	}{
+		"named by the script": {
+			files: "p/pretrained/backbone.pth p/pretrained/other.pth p/.env p/local.yaml p/notes.txt", ignored: "pretrained/ .env local.yaml notes.txt",
+			script: `open(".env"); open("local.yaml"); exists("pretrained/backbone.pth")`, want: "+.env +local.yaml +pretrained/backbone.pth",
+		},
+		"named by an ignored config": {
+			files: "p/weights/a.pth", ignored: "weights local.yaml", script: `open("local.yaml")`, texts: texts{"local.yaml": "pretrained: weights/a.pth"},
+			want: "+local.yaml +weights/a.pth",
+		},
+		"joined":                {files: "p/w/a.npy p/w/b.npy", ignored: "w", script: `np.load(Path("w") / "a.npy")`, want: "+w/a.npy"},
+		"template":              {files: "p/w/a.npy p/w/b.npy p/w/x.log p/w/README", ignored: "*.npy *.log", script: `np.load(f"w/{name}.npy")`, want: "+w/"},
+		"behind a link":         {files: "disk/a.pth p/w>@/disk", ignored: "w", args: "--init w/a.pth", want: "+w/a.pth"},
+		"too large":             {files: "p/w/a.pth", large: "p/w/a.pth", ignored: "w", args: "--init w/a.pth", want: "@/p/w/a.pth!", linked: "w/a.pth"},
+		"thousands of files":    {files: many, ignored: "images", script: `ImageFolder("images")`, want: "@/p/images", linked: "images"},
+		"a key is no path":      {files: "p/images/a.png", ignored: "images", script: `batch["images"]`},
+		"credentials":           {files: "p/id_rsa p/.netrc", ignored: "id_rsa .netrc", script: `open("id_rsa")`, args: ".netrc", want: "+.netrc -id_rsa"},
+		"environment":           {files: "p/env/pyvenv.cfg p/env/bin/python", ignored: "env", args: "env/bin/python", linked: "env"},
+		"outside":               {files: "w/a.pth w/b.pth w/c.pth .bashrc", script: "load('@/w/b.pth')\nsave(x, '@/w/c.pth')", args: "--ckpt ~/w/a.pth ~/.bashrc /etc/passwd", want: "@/w/a.pth! @/w/b.pth! -@/w/c.pth"},
+		"beside":                {files: "other/a/best.pt other/a/last.pt", args: "--ckpt ../other/a/best.pt", want: "@/other/a/best.pt!"},
+		"without its siblings":  {files: old, ignored: "runs", args: "--ckpt runs/a/best.pt --name b", want: "+runs/a/best.pt"},
+		"a run's directory":     {files: old, ignored: "runs", args: "--resume runs/a", want: "+runs/a/"},
+		"output directory":      {files: old, ignored: "runs", args: "--out runs/a", want: "-runs/a"},
+		"old results":           {files: "p/results/a.json", ignored: "results", script: `open(f"results/{n}.json", "w")`, want: "-results"},
+		"only loaded":           {files: "p/checkpoints/best.pt p/checkpoints/1.pt", ignored: "checkpoints", script: `torch.load("checkpoints/best.pt")`, want: "+checkpoints/best.pt"},
+		"loaded by another":     {files: "p/best.pt", ignored: "*.pt", script: "model.eval()", texts: texts{"eval.py": `torch.load("best.pt")`}},
+		"pytorch-cifar":         {files: "p/checkpoint/ckpt.pth", ignored: "checkpoint", script: "load('./checkpoint/ckpt.pth')\nsave(s, './checkpoint/ckpt.pth')", want: "-checkpoint/ckpt.pth"},
+		"nanoGPT, training":     {files: "p/out/ckpt.pt", ignored: "*.pt", script: trains, want: "-out/ckpt.pt"},
+		"nanoGPT, sampling":     {files: "p/out/ckpt.pt p/old/ckpt.pt", ignored: "*.pt", script: "\"\"\"see fit.py\"\"\"\nout_dir = 'out'\np = join(out_dir, 'ckpt.pt')\nload(p)", texts: texts{"fit.py": trains}, want: "+out/ckpt.pt"},
+		"word_language_model":   {files: "p/model.pt", ignored: "*.pt", script: "add_argument('--checkpoint',\n  default='./model.pt')\nopen(args.checkpoint, 'rb')", want: "+model.pt"},
+		"pytorch/examples":      {files: "p/gcn/a.npy", ignored: "*.npy", script: "import model", texts: texts{"gcn/model.py": "load('a.npy')"}},
+		"yolov5":                {files: old, ignored: "runs", script: "add_argument('--project', default='runs/a')\nw / 'best.pt'\nuse('runs')", want: "-runs/a/best.pt"},
+		"lightning-hydra":       {files: "p/.env p/conf/local/mine.yaml p/conf/local/.gitkeep", ignored: ".env mine.yaml", script: "import rootutils\nmain('conf', 'base.yaml')", texts: texts{"conf/base.yaml": "- optional local: mine"}, want: "+.env +conf/local/mine.yaml"},
+		"entries of data":       {files: pets, script: `glob("data/pets/*"); makedirs("data/processed")`, want: "@/p/data[pets processed]"},
+		"all of data":           {files: pets, script: `CIFAR10("./data")`, want: "@/p/data"},
+		"unused data":           {files: pets},
+		"empty data":            {files: "p/data/", script: `makedirs("data/models")`, want: "@/p/data[models]", linked: "data"},
+		"missing data":          {script: `CIFAR10("./data")`, want: "@/p/data", linked: "data"},
+		"missing, not ignored":  {ignored: "nothing", script: `CIFAR10("./data")`},
+		"missing beside":        {script: `"../datasets/coco"`, want: "@/datasets[coco]"},
+		"placeholders":          {files: "p/data/README.md p/data/raw/.gitkeep", ignored: "data/* !data/README.md", script: `"data"`, want: "@/p/data", linked: "data"},
+		"beside shipped data":   {files: pets + "p/data/labels.csv", ignored: "data/* !data/labels.csv", script: "'data/pets', 1, 'data/labels.csv', 2, 'data/absent'\nmakedirs('data/new')", want: "@/p/data/new @/p/data/pets", linked: "data/new"},
+		"beside a dataset":      {files: pets, registered: "p/data/pets", script: `"data"`, want: "pets=data/pets @/p/data/junk"},
+		"link in data":          {files: "disk/coco/a p/data/coco>@/disk/coco", script: `"data/coco"`, want: "@/disk/coco @/p/data[coco]"},
+		"shipped link":          {files: "disk/coco/a p/data>@/disk", ignored: "nothing", script: `"data/coco"`, want: "@/disk[coco]"},
+		"nested":                {files: pets, script: `"data/pets"`, args: "@/p/data/junk/a", want: "@/p/data[junk pets]"},
+		"dataset that is wrong": {files: pets, registered: "p/data/pets", args: "data/pets --out data/pets/cache", want: "@/p/data/pets?"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			home := ship.Resolve(t.TempDir())
+			if c.large != "" {
+				create(t, home, c.large)
+				c.files = ""
+				if err := os.Truncate(filepath.Join(home, c.large), 2*manyBytes); err != nil {
+					t.Fatal(err)
+				}
+			}
+			p := project{files: c.files, texts: texts{"train.py": c.script, ".gitignore": "data/"}, command: "python train.py " + c.args, registered: c.registered}
+			if c.ignored != "" {
+				p.texts[".gitignore"] = strings.ReplaceAll(c.ignored, " ", "\n")
+			}
+			maps.Copy(p.texts, c.texts)
+			p.OnMachine = true
+			found, code := p.find(t, home)
+			if got := describe(found, code, home); got != c.want {
+				t.Errorf("got %q, want %q", got, c.want)
+			}
+			if c.linked != "" && !slices.ContainsFunc(code.Files, func(f api.CodeFile) bool { return f.Link == filepath.Join(code.Root(), c.linked) }) {
+				t.Errorf("%s is not linked: %v", c.linked, code.Files)
+			}
+			for _, f := range code.Files {
+				if file, err := code.Open(f); err == nil {
+					file.Close()
+				} else if f.Link == "" {
+					t.Error(err)
+				}
+			}
+		})
+	}
+}
+
+func TestInDoubtTheUserDecides(t *testing.T) {
+	needs.Program(t, "git", "git")
+	for want, ask := range map[string]func(string) (bool, bool){
+		"+out.txt -model.pt": nil,
+		"+model.pt +out.txt": func(string) (bool, bool) { return true, true },
+		"-model.pt -out.txt": func(string) (bool, bool) { return false, true },
+	} {
+		home := ship.Resolve(t.TempDir())
+		p := project{files: "p/model.pt p/out.txt", command: "python train.py"}
+		p.texts = map[string]string{"train.py": "use('model.pt')\nuse('out.txt')", ".gitignore": "model.pt\nout.txt"}
+		p.Ask = ask
+		found, code := p.find(t, home)
+		if got := describe(found, code, home); got != want || (len(found.Missed) > 0) != (ask == nil) {
+			t.Errorf("got %q and missed %q, want %q", got, found.Missed, want)
+		}
+	}
+}
