@@ -26,6 +26,7 @@ func (s *Snapshot) withhold(asked []string) {
 			return false
 		}
 		s.withheld = append(s.withheld, f.Path)
+		s.Named = slices.DeleteFunc(s.Named, func(name string) bool { return name == s.Relative(s.local(f.Path)) })
 		return true
 	})
 	s.Diff = credential.WithoutFiles(s.Diff, func(name, _ string) bool { return s.isWithheld(name) })
