@@ -89,9 +89,11 @@ func (f *finder) unprovided(d directory) []fsm.Directory {
 	dataset, _ := f.datasetOf(d.local)
 	follows := f.canFollow(d.local)
 	whole := slices.Contains(d.below, "")
-	isMixed := other != nil || (dataset == nil && f.leadsToDataset(d.local)) || (follows && f.hasPartInPlace(d.local))
+	hasDataset := other != nil || (dataset == nil && f.leadsToDataset(d.local))
+	isMixed := hasDataset || (follows && f.hasPartInPlace(d.local))
+	restrictsByEntry := !follows && d.isData && !whole
 	switch {
-	case isMixed || partly || (!follows && d.isData && !whole):
+	case isMixed || partly || restrictsByEntry:
 		return f.unprovidedEntries(d, isMixed)
 	case follows && (d.mayBeEmpty || localdata.Holds(d.local)):
 		return withTargets(fsm.Directory{Path: d.local, Only: d.only()})
@@ -219,7 +221,8 @@ func (f *finder) unprovidedEntries(d directory, isMixed bool) []fsm.Directory {
 	var all []fsm.Directory
 	for _, name := range slices.Sorted(maps.Keys(below)) {
 		entry := directory{reached: path.Join(d.reached, name), local: filepath.Join(d.local, name), below: below[name]}
-		if d.mayBeEmpty && path.Ext(name) == "" {
+		// A missing entry is not created, since programs test for it before they prepare it.
+		if d.mayBeEmpty && exists(d.local, name) {
 			_, entry.mayBeEmpty = f.Code.Reach(entry.local)
 		}
 		all = append(all, f.unprovided(entry)...)

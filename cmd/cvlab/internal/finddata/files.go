@@ -83,7 +83,8 @@ func (f *finder) entry(ctx context.Context, local string, amongOutputs bool) {
 	isIncluded := (cmdline.IsConfig(name) && p.settings[stemOf(name)]) || (path.Ext(name) == ".py" && p.imports[stemOf(name)])
 	_, isPartlyShipped := f.omitted[local]
 	isStart := f.hasStart(local)
-	if len(uses) == 0 && !isIncluded && !isStart && (!isPartlyShipped || !f.hasSource(local, "")) {
+	isBesideSource := isPartlyShipped && f.hasSource(local, "")
+	if len(uses) == 0 && !isIncluded && !isStart && !isBesideSource {
 		return
 	}
 	info, err := os.Stat(local)
@@ -137,7 +138,9 @@ func (f *finder) asWhole(local string, uses []use) []use {
 	parent := filepath.Dir(local)
 	isAtTop := parent == f.Code.Root() || parent == f.Code.Start() || parent == filepath.Dir(f.Code.Root()) || f.hasSource(parent, ".py")
 	return slices.DeleteFunc(slices.Clone(uses), func(u use) bool {
-		return u.below != "" || (u.above == "" && !isAtTop) || (u.isBare && isKey(u.before, u.after))
+		isMereWord := u.above == "" && !isAtTop
+		isMereKey := u.isBare && isKey(u.before, u.after)
+		return u.below != "" || isMereWord || isMereKey
 	})
 }
 

@@ -99,7 +99,7 @@ func TestWhatFollowsFromAMachine(t *testing.T) {
 		"missing, not ignored":  {ignored: "nothing", script: `CIFAR10("./data")`},
 		"missing beside":        {script: `"../datasets/coco"`, want: "@/datasets[coco]"},
 		"placeholders":          {files: "p/data/README.md p/data/raw/.gitkeep", ignored: "data/* !data/README.md", script: `"data"`, want: "@/p/data", linked: "data"},
-		"beside shipped data":   {files: pets + "p/data/labels.csv", ignored: "data/* !data/labels.csv", script: "'data/pets', 1, 'data/labels.csv', 2, 'data/absent'\nmakedirs('data/new')", want: "@/p/data/new @/p/data/pets", linked: "data/new"},
+		"beside shipped data":   {files: pets + "p/data/labels.csv", ignored: "data/* !data/labels.csv", script: "'data/pets', 1, 'data/labels.csv', 2, 'data/absent'\nmakedirs('data/new')", want: "@/p/data/pets", linked: "data/pets"},
 		"beside a dataset":      {files: pets, registered: "p/data/pets", script: `"data"`, want: "pets=data/pets @/p/data/junk"},
 		"link in data":          {files: "disk/coco/a p/data/coco>@/disk/coco", script: `"data/coco"`, want: "@/disk/coco @/p/data[coco]"},
 		"shipped link":          {files: "disk/coco/a p/data>@/disk", ignored: "nothing", script: `"data/coco"`, want: "@/disk[coco]"},

@@ -211,22 +211,13 @@ func (f *finder) linkMissingData(ctx context.Context) {
 	if !f.OnMachine {
 		return
 	}
-	link := func(local string) {
-		_, err := os.Lstat(local)
-		if _, isLinked := f.Code.Reach(local); err != nil && !isLinked && !f.Code.Has(local) && f.Code.Ignores(ctx, local) {
-			f.Code.Link(local)
-		}
-	}
 	for _, name := range []string{"data", "dataset", "datasets"} {
 		dir := filepath.Join(f.Code.Start(), name)
-		if !f.program.leadsTo(name) || len(references(f.allSources(), name)) == 0 {
+		if _, err := os.Lstat(dir); err == nil || f.Code.Has(dir) || !f.program.leadsTo(name) {
 			continue
 		}
-		link(dir)
-		for _, u := range f.program.uses[name] { // beside shipped files, only what the program creates
-			if u.below != "" && path.Ext(u.below) == "" && f.Code.Has(dir) && f.program.accessOf(u)&writes != 0 {
-				link(filepath.Join(dir, u.below))
-			}
+		if len(references(f.allSources(), name)) > 0 && f.Code.Ignores(ctx, dir) {
+			f.Code.Link(dir)
 		}
 	}
 }
@@ -255,7 +246,8 @@ func (f *finder) place(ctx context.Context, p ship.Place) {
 	module, _, _ := strings.Cut(name, ".")
 	isInWholeData := codepath.IsDataName(dir) && slices.ContainsFunc(references(f.allSources(), dir), reference.whole)
 	isOnlyCreated := isData && len(all) > 0 && len(d.below)+len(d.written) == 0
-	if p.Required || isInWholeData || isOnlyCreated || (!isData && f.program.imports[module]) {
+	isImported := !isData && f.program.imports[module]
+	if p.Required || isInWholeData || isOnlyCreated || isImported {
 		d.below = []string{""}
 	}
 	if len(d.below)+len(d.written) > 0 {

@@ -179,7 +179,8 @@ type Source struct{ Name, Text string }
 // IsSource reports whether a shipped file is a script or a config.
 func IsSource(f api.CodeFile) bool {
 	isPlainScript := cmdline.IsScript(f.Path) && path.Ext(f.Path) != ".ipynb"
-	return f.Link == "" && (isPlainScript || cmdline.IsConfig(f.Path) || path.Ext(f.Path) == ".json" || path.Base(f.Path) == "Makefile")
+	isSetting := cmdline.IsConfig(f.Path) || path.Ext(f.Path) == ".json" || path.Base(f.Path) == "Makefile"
+	return f.Link == "" && (isPlainScript || isSetting)
 }
 
 // Sources returns the shipped scripts and configs, within a size limit, and the targets of the

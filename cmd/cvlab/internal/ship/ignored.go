@@ -157,7 +157,11 @@ func (s *Snapshot) Ignores(ctx context.Context, dir string) bool {
 // data that follows a run, it uses all the room that the snapshot has.
 func (s *Snapshot) Include(ctx context.Context, local string) bool {
 	info, err := os.Stat(local)
-	if err != nil || info.Size() > s.room || len(s.Files) >= api.MaxCodeFiles/2 || (s.onMachine && info.Size() > mostIgnored) {
+	most := s.room
+	if s.onMachine {
+		most = min(most, mostIgnored)
+	}
+	if err != nil || info.Size() > most || len(s.Files) >= api.MaxCodeFiles/2 {
 		return false
 	}
 	f := api.CodeFile{Path: relative(s.dir, local), Executable: info.Mode()&0o100 != 0}
