@@ -1,1 +1,1 @@
-import{a as r}from"./results.js";import{j as e}from"./base.js";function p({n:t}){return t===0?null:e("span",{class:"warn small interrupted",title:r("interrupted.what"),children:t?r("interrupted.count",{n:t}):r("interrupted.mark")})}export{p as a};
+import{a as r}from"./results-2.js";import{j as e}from"./base.js";function p({n:t}){return t===0?null:e("span",{class:"warn small interrupted",title:r("interrupted.what"),children:t?r("interrupted.count",{n:t}):r("interrupted.mark")})}export{p as a};

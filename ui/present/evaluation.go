@@ -64,7 +64,7 @@ func (s *Presenter) evaluationInputs(e *fsm.Experiment) []fsm.Param {
 		}
 	}
 	for _, in := range s.Spec(e).Inputs {
-		if in.Kind == fsm.TreeDataset && in.Dataset.Name != "" {
+		if in.Kind == fsm.TreeDataset && !in.IsCopy() {
 			names = append(names, path.Join(in.Dataset.String(), in.Sub))
 		}
 	}

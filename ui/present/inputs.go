@@ -16,8 +16,8 @@ import (
 func Inputs(s *fsm.Spec) []api.Input {
 	var all []api.Input
 	for _, in := range s.Inputs {
-		if in.Kind == fsm.TreeDataset && in.Dataset.Name == "" {
-			continue // the copy of an unregistered directory
+		if in.IsCopy() {
+			continue
 		}
 		all = append(all, api.Input{
 			Kind: string(in.Kind), Dataset: spec.DatasetRef(in), Version: in.Version, Subdirectory: in.Sub, Path: in.Path, Tree: in.Tree, Hub: in.Hub,

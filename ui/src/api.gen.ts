@@ -83,6 +83,7 @@ export interface AddRequest {
   search?: Array<string> | null;
   set?: Array<string> | null;
   stdin?: string;
+  terminal?: Terminal | null;
   time_limit?: number | string;
   tty?: boolean;
   where?: Record<string, string>;
@@ -378,6 +379,7 @@ export interface CloneRequest {
   search?: Array<string> | null;
   set?: Array<string> | null;
   stdin?: string;
+  terminal?: Terminal | null;
   time_limit?: number | string;
   tty?: boolean;
   where?: Record<string, string>;
@@ -786,6 +788,12 @@ export interface Differences {
 export interface Different {
   experiment: number;
   values: Record<string, unknown>;
+}
+
+export interface Directory {
+  file?: boolean;
+  only?: Array<string> | null;
+  path: string;
 }
 
 export interface DiskOwner {
@@ -1276,6 +1284,11 @@ export interface Latest {
   value: number | null;
 }
 
+export interface LeftBehind {
+  cause: string;
+  name: string;
+}
+
 export interface LikeRequest {
   active_environments?: Array<string> | null;
   after?: Array<number> | null;
@@ -1325,6 +1338,7 @@ export interface LikeRequest {
   search?: Array<string> | null;
   set?: Array<string> | null;
   stdin?: string;
+  terminal?: Terminal | null;
   time_limit?: number | string;
   tty?: boolean;
   where?: Record<string, string>;
@@ -1362,6 +1376,15 @@ export interface LimitPatch {
 
 export interface LimitsAnswer {
   limits: Array<Limit> | null;
+}
+
+export interface ListedInput {
+  codes?: Codes;
+  dataset?: Input | null;
+  kind: string;
+  name: string;
+  sentence: string;
+  way: string;
 }
 
 export interface LoaderWait {
@@ -2116,6 +2139,7 @@ export interface RerunRequest {
   search?: Array<string> | null;
   set?: Array<string> | null;
   stdin?: string;
+  terminal?: Terminal | null;
   time_limit?: number | string;
   tty?: boolean;
   where?: Record<string, string>;
@@ -2346,6 +2370,7 @@ export interface RunFile {
 
 export interface RunFiles {
   codes?: Codes;
+  conditions?: Array<Condition> | null;
   copies: number;
   dir_links?: Record<string, string>;
   environments?: Array<string> | null;
@@ -2603,6 +2628,7 @@ export interface Spec {
   gpu_memory: number;
   gpus: number;
   image: string;
+  input_list?: Array<ListedInput> | null;
   inputs?: Array<Input> | null;
   launcher: string;
   local_data?: Array<string> | null;
@@ -2783,6 +2809,15 @@ export interface Takeover {
   at: string | null;
   inferred: boolean;
   loaded: boolean;
+}
+
+export interface Terminal {
+  borrowed?: boolean;
+  directories?: Array<Directory> | null;
+  left?: Array<LeftBehind> | null;
+  node?: string;
+  shipped?: Array<string> | null;
+  variables?: Array<string> | null;
 }
 
 export interface Timeline {

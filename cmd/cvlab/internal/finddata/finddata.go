@@ -205,6 +205,8 @@ func (f *finder) allSources() []ship.Source {
 	return f.sources
 }
 
+var directoryTest = lazy(`\b(exists|isdir|is_dir|os\.mkdir)\(| -[de] |mkdir [^-]`)
+
 // linkMissingData links the referenced data directories that Git would ignore if they existed,
 // since runs write their downloads and caches there.
 func (f *finder) linkMissingData(ctx context.Context) {
@@ -216,7 +218,12 @@ func (f *finder) linkMissingData(ctx context.Context) {
 		if _, err := os.Lstat(dir); err == nil || f.Code.Has(dir) || !f.program.leadsTo(name) {
 			continue
 		}
-		if len(references(f.allSources(), name)) > 0 && f.Code.Ignores(ctx, dir) {
+		// The link needs the directory, which a program may take for a finished download.
+		mayTestForIt := func(s ship.Source) bool {
+			isNamed := slices.ContainsFunc(references([]ship.Source{s}, name), func(r reference) bool { return r.below == "" })
+			return isNamed && directoryTest().MatchString(s.Text) && !strings.Contains(s.Text, "download=")
+		}
+		if len(references(f.allSources(), name)) > 0 && !slices.ContainsFunc(f.allSources(), mayTestForIt) && f.Code.Ignores(ctx, dir) {
 			f.Code.Link(dir)
 		}
 	}

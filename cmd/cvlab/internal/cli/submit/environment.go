@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm/sbatch"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
@@ -36,7 +35,7 @@ func useDefault(ctx context.Context, c *client.Client, r *api.AddRequest, h *sub
 
 // addActiveEnvironment adds the active Python environment to the request if the command's program
 // comes from it.
-func addActiveEnvironment(_ *term.IO, r *api.AddRequest, h submittedCommand, code string) {
+func addActiveEnvironment(r *api.AddRequest, h submittedCommand, code string) {
 	if h.kit || h.environment != "" || r.Image != "" {
 		return
 	}

@@ -146,6 +146,11 @@ func (o *original) replaceSetting(ctx context.Context, p *report, q *api.AddRequ
 			return err
 		}
 	}
+	if current {
+		here := newCaller(ctx, o.env, o.c)
+		here.passVariables(q, o.command)
+		u.data.onSources = func(sources []ship.Source) { here.noteVariables(q, o.command, sources) }
+	}
 	var shipped *ship.Snapshot
 	if dryRun {
 		q.Code = ""
@@ -216,7 +221,7 @@ func (o *original) currentEnvironments(ctx context.Context, q *api.AddRequest, c
 		}
 		return dirs
 	}
-	addActiveEnvironment(o.env.IO, &r, h, code)
+	addActiveEnvironment(&r, h, code)
 	useProgramEnvironment(&r, h)
 	passEnvironments(ctx, o.env, o.c, &r, h)
 	dirs := append(environmentsToSnapshot(&submitFlags{}, r, h), kitEnvironments(&submitFlags{}, h, code)...)

@@ -105,7 +105,7 @@ func place(ctx context.Context, env *cli.Env, c *client.Client, p *report, f *su
 	if err := useDefault(ctx, c, &request, &at, code); err != nil {
 		return added, "", err
 	}
-	addActiveEnvironment(env.IO, &request, at, code)
+	addActiveEnvironment(&request, at, code)
 	useProgramEnvironment(&request, at)
 	passEnvironments(ctx, env, c, &request, at)
 	environments := append(environmentsToSnapshot(f, request, at), kitEnvironments(f, at, code)...)
@@ -116,6 +116,7 @@ func place(ctx context.Context, env *cli.Env, c *client.Client, p *report, f *su
 	u := newUpload(f, request, at, code)
 	u.data = newDataSearch(ctx, env, c, &request, at)
 	u.data.mayAsk = f.mayAsk(env.IO)
+	u.data.onSources = func(sources []ship.Source) { here.noteVariables(&request, at, sources) }
 	var shipped *ship.Snapshot
 	// The server checks and completes a config by the kit that will read it, also for a preview.
 	if !f.dryRun || (at.kit && code != "") {

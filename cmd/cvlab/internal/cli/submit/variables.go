@@ -181,8 +181,7 @@ func (t *caller) noteVariables(r *api.AddRequest, h submittedCommand, sources []
 	if h.spec == nil {
 		return
 	}
-	r.Terminal = cmp.Or(r.Terminal, &fsm.Terminal{})
-	r.Terminal.Variables = nil
+	r.Terminal = &fsm.Terminal{}
 	texts := slices.Concat(shellScripts(r, h), h.words, []string{h.text})
 	for _, file := range h.scripts() {
 		texts = append(texts, head(file, maxScript))
