@@ -23,7 +23,7 @@ type Terminal struct {
 // Directory is unregistered data. Runs on the submitting machine use it in place, and others get a
 // copy at the same path.
 type Directory struct {
-	// Path is absolute. It is created if it does not exist.
+	// Path is absolute. One that is named for data need not exist yet.
 	Path string `json:"path"`
 	// Only limits a copy to these relative paths, which need not exist.
 	Only []string `json:"only,omitempty"`

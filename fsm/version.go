@@ -90,7 +90,8 @@ import (
 //	   a node reports its account, which other users get only if that is allowed;
 //	   retention gives notice when a run that is read again loses a metric;
 //	   users share their code in a project, and a run may borrow it;
-//	   a submission whose environment snapshot is deleted gets no further attempts or trials
+//	   a submission whose environment snapshot is deleted gets no further attempts or trials;
+//	   a submission lists its terminal's inputs, and its directories are copied and put back
 const (
 	Oldest    = 1
 	Version2  = 2

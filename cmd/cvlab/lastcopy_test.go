@@ -28,7 +28,7 @@ cvlab dataset sync intact m2; cvlab dataset sync deleted m2; cvlab dataset sync 
 	refused("rm -r deleted; cvlab dataset sync intact m2", "the cache of m2 is full")
 	refused("echo other >edited/label; cvlab dataset rm edited --machine m3 --yes", "last copy")
 	for name, node := range map[string]string{"deleted": "m2", "edited": "m3"} {
-		out := l.mustOn(source, "timeout 90 cvlab run -f --no-code --gpus 0 --device "+node+" --dataset "+name+"=in -- cat in/label")
+		out := l.mustOn(source, "timeout 90 cvlab run -f --no-code --gpus 0 --device "+node+" --dataset "+name+"@1=in -- cat in/label")
 		if !strings.Contains(out, "label of "+name) {
 			t.Errorf("a run with dataset %s printed:\n%s", name, out)
 		}

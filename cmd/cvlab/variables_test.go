@@ -21,7 +21,7 @@ rerun() { cvlab rerun -f "$@" | grep '^seed'; }
 bo() { CVLAB_TOKEN=$BO_TOKEN "$@"; }
 put p/train.sh 'echo "seed $SEED, $(printenv UNNAMED) [$API_TOKEN]"; echo "val_acc: 8$SEED"'; cd p
 export UNNAMED=canary
-API_TOKEN=x12345678 run --dry-run -- sh train.sh 2>&1 | grep -o 'secret set API_TOKEN'
+API_TOKEN=x12345678 run --dry-run -- sh train.sh 2>&1 | grep -o 'secret set API_TOKEN' | uniq
 for s in 1 2; do SEED=$s API_TOKEN=x12345678 run -f -- sh train.sh | grep '^seed'; done
 cvlab table default | grep -o '81.50 ± 0.71'
 cvlab diff 1 2 | grep -c SEED

@@ -6,6 +6,8 @@ type Input struct {
 	// Dataset (as OWNER/NAME) and Version are empty for an environment.
 	Dataset string `json:"dataset,omitempty"`
 	Version int    `json:"version,omitempty"`
+	// Latest is set until the original has been checked for edits, which would make a new Version.
+	Latest bool `json:"latest,omitempty"`
 	// Subdirectory is set if the run sees only that part of the dataset.
 	Subdirectory string `json:"subdirectory,omitempty"`
 	// Path is where the run sees it: absolute, or relative to its working directory.

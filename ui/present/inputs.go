@@ -20,7 +20,7 @@ func Inputs(s *fsm.Spec) []api.Input {
 			continue
 		}
 		all = append(all, api.Input{
-			Kind: string(in.Kind), Dataset: spec.DatasetRef(in), Version: in.Version, Subdirectory: in.Sub, Path: in.Path, Tree: in.Tree, Hub: in.Hub,
+			Kind: string(in.Kind), Dataset: spec.DatasetRef(in), Version: in.Version, Latest: in.Latest, Subdirectory: in.Sub, Path: in.Path, Tree: in.Tree, Hub: in.Hub,
 		})
 	}
 	return all

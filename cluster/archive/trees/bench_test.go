@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"testing"
 
@@ -34,6 +35,8 @@ func BenchmarkTree(b *testing.B) {
 			id = scan(b, from, dir, pets).ID
 		}},
 		{"unchanged", func(b *testing.B) { equal(b, "unchanged", unchanged(b, from, id), true) }},
+		{"rescan", func(b *testing.B) { equal(b, "ID", scan(b, from, dir, pets).ID, id) }},
+		{"find", func(b *testing.B) { must(b, exec.Command("find", dir, "-printf", "%s %T@\n").Run()) }},
 		{"copy", func(b *testing.B) {
 			to = openCache(b, Config{DataDir: filepath.Join(from.cfg.DataDir, "to")})
 			must(b, to.Remove(id))

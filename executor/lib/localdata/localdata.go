@@ -3,6 +3,7 @@
 package localdata
 
 import (
+	"errors"
 	"io/fs"
 	"os"
 	"path"
@@ -11,6 +12,8 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/codepath"
+	"github.com/deveronica/cvlab/fsm/message"
 )
 
 const (
@@ -150,4 +153,18 @@ func CacheOf(library string, getenv func(string) string) string {
 		return filepath.Join(home, "hub")
 	}
 	return filepath.Join(caches, "huggingface", "hub")
+}
+
+// Provide creates a directory of a submission if it is missing and named for data, because runs fill
+// such a one. Anything else must exist, or a run would silently do without it.
+func Provide(d fsm.Directory) error {
+	_, err := os.Stat(d.Path)
+	if errors.Is(err, fs.ErrNotExist) && !d.File && codepath.IsDataName(path.Base(d.Path)) {
+		_ = os.Mkdir(d.Path, 0o755) // another run may have been faster
+		_, err = os.Stat(d.Path)
+	}
+	if err != nil {
+		return message.Err("terminal.missing", "error", err.Error())
+	}
+	return nil
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"path"
 	"path/filepath"
 	"slices"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/archive/trees"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/executor/lib/places"
 	"github.com/deveronica/cvlab/executor/lib/workdir"
 	"github.com/deveronica/cvlab/fsm"
@@ -180,12 +180,12 @@ func treeOf(user string, d fsm.Directory) (string, trees.Header) {
 
 func (t *terminals) scanDirectory(ctx context.Context, user string, d fsm.Directory, before time.Time) (fsm.TreeInfo, error) {
 	root, header := treeOf(user, d)
-	if err := t.examine(ctx, user, root, func() { _ = os.MkdirAll(root, 0o755) }); err != nil { // the scan reports a failure
-		return fsm.TreeInfo{}, err
-	}
 	var result trees.Result
 	began := time.Now()
 	err := t.watch.run(ctx, root, stallTime, func(ctx context.Context, alive func()) (err error) {
+		if err := t.asUser(ctx, user, func() error { return localdata.Provide(d) }); err != nil {
+			return err
+		}
 		result, err = t.cache.ScanBefore(ctx, root, header, before, advancing(alive, func(trees.Progress) {}))
 		return err
 	})

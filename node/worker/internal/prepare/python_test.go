@@ -100,7 +100,8 @@ func sum(text []byte) string {
 }
 
 // Three runs with one GPU each start concurrently on a machine that does not have CIFAR-10 yet. One
-// downloads it, and all three train on the complete dataset.
+// downloads it, and all three train on the complete dataset. Two more have private directories, and
+// share one download through the cache.
 func TestRunsDownloadADataSetOnce(t *testing.T) {
 	needs.Slow(t)
 	python := needs.Python(t, "torchvision")
@@ -128,16 +129,24 @@ print("samples:", len(CIFAR10("data", download=True)) + len(CIFAR10("data", trai
 	path, err := other.python.writePython()
 	must(t, err)
 	var runs sync.WaitGroup
-	for range 3 {
+	cache := t.TempDir()
+	for _, in := range []string{dir, dir, dir, t.TempDir(), t.TempDir()} {
+		env := map[string]string{"PYTHONPATH": path}
+		if in != dir {
+			env["CVLAB_DOWNLOADS"] = cache
+		}
 		runs.Go(func() {
-			if out, err := pythonOfARun(t, w, python, dir, script, map[string]string{"PYTHONPATH": path}); err != nil || !strings.Contains(out, "samples: 120") {
+			if out, err := pythonOfARun(t, w, python, in, script, env); err != nil || !strings.Contains(out, "samples: 120") {
 				t.Errorf("%v\n%s", err, out)
 			}
 		})
 	}
 	runs.Wait()
-	if n := server.sold.Load(); n != 1 {
+	if n := server.sold.Load(); n != 2 {
 		t.Errorf("it was downloaded %d times", n)
+	}
+	if found, _ := filepath.Glob(cache + "/*/whole/cifar-10-batches-py"); len(found) != 1 {
+		t.Errorf("the cache has the extracted directories %q, want one", found)
 	}
 }
 

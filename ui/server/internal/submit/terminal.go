@@ -8,6 +8,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/ui/pick"
 )
 
@@ -68,11 +69,8 @@ func inheritedTerminal(v fsm.View, user string, e *fsm.Experiment, s *fsm.Spec) 
 	// The request's own choices replace what was found.
 	t.Directories = slices.DeleteFunc(slices.Clone(t.Directories), func(d fsm.Directory) bool {
 		covers := func(dir string) bool { return subpath.Within(d.Path, dir) }
-		return slices.ContainsFunc(s.LocalData, covers) || slices.ContainsFunc(s.Inputs, func(in fsm.Input) bool { return isDatasetAt(in, covers) })
+		isDataset := func(in fsm.Input) bool { return in.Kind == fsm.TreeDataset && covers(in.Path) }
+		return slices.Contains(s.LocalData, spec.NoLocalData) || slices.ContainsFunc(s.LocalData, covers) || slices.ContainsFunc(s.Inputs, isDataset)
 	})
 	return &t
-}
-
-func isDatasetAt(in fsm.Input, matches func(string) bool) bool {
-	return in.Kind == fsm.TreeDataset && path.IsAbs(in.Path) && matches(in.Path)
 }

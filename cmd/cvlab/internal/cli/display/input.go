@@ -28,14 +28,19 @@ func Input(in api.Input) string {
 	}
 	text := fmt.Sprintf("%s, version %d", in.Dataset, in.Version)
 	if in.Subdirectory != "" {
-		return text + ", with its " + in.Subdirectory + " at " + in.Path
+		text += ", with its " + in.Subdirectory + " at " + in.Path
+	} else {
+		text += ", at " + in.Path
 	}
-	text += ", at " + in.Path
-	switch in.Hub {
-	case fsm.HubHuggingFace:
+	switch {
+	case in.Subdirectory != "":
+	case in.Hub == fsm.HubHuggingFace:
 		text += " and in the Hugging Face cache"
-	case fsm.HubTorch:
+	case in.Hub == fsm.HubTorch:
 		text += " and in the torch hub cache"
+	}
+	if in.Latest {
+		text += " (or a new version, if you have edited it)"
 	}
 	return text
 }

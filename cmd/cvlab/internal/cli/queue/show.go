@@ -43,7 +43,7 @@ func printDetail(ios *term.IO, _ uint64, d shown) error {
 		case value == "":
 		case key == "status":
 			fmt.Fprintln(out, prefix+term.PaintStates(out, value))
-		case slices.Contains([]string{"command", "script", "stdin", "directory", "added", "restart", "resuming", "outside", "left behind"}, key): // unfolded, so that they can be copied
+		case slices.Contains([]string{"command", "script", "stdin", "directory", "added", "restart", "resuming", "outside", "left behind", "put back"}, key): // unfolded, so that they can be copied
 			fmt.Fprintln(out, prefix+strings.ReplaceAll(term.PlainLines(strings.TrimRight(value, "\n")), "\n", "\n"+strings.Repeat(" ", 11)))
 		default:
 			term.PrintText(out, prefix, value)
@@ -58,9 +58,11 @@ func printDetail(ios *term.IO, _ uint64, d shown) error {
 	conditions := d.Conditions
 	// These have lines of their own.
 	d.Restart = nil
-	d.Conditions = conditions.Without(api.ConditionOutage)
+	d.Conditions = conditions.Without(api.ConditionOutage, api.ConditionNotPutBack)
 	line("why", display.Note(d.Experiment))
 	line("outage", conditions.Find(api.ConditionOutage).Text(time.Now()))
+	left := conditions.Find(api.ConditionNotPutBack)
+	line("put back", strings.TrimSpace(left.Message+"\n"+left.Remedy))
 	line("restart", restart)
 	line("resuming", cmp.Or(d.IfInterrupted, &api.IfInterrupted{}).Sentence)
 	line("protected", protectionText(d.Protection, time.Now()))
@@ -153,7 +155,7 @@ func printDetail(ios *term.IO, _ uint64, d shown) error {
 	if err := printAttempts(ios, d); err != nil {
 		return err
 	}
-	for _, c := range conditions {
+	for _, c := range conditions.Without(api.ConditionNotPutBack) {
 		if c.Remedy != "" {
 			ios.Hint("%s", c.Remedy)
 		}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/executor/lib/places"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
@@ -17,14 +18,14 @@ import (
 
 // useInPlace prepares the directories themselves, for a run that has no copies of them.
 func (v *provision) useInPlace() error {
-	if v.o.Experiment.Copies != nil {
+	if v.o.Experiment.Copies != nil || len(v.o.Spec.Directories()) == 0 {
 		return nil
 	}
 	return v.o.Job.Account.Try(func() error {
 		for _, d := range v.o.Spec.Directories() {
 			v.Declare(places.Machine, d.Path)
-			if !d.File {
-				_ = os.MkdirAll(d.Path, 0o755) // the program reports what it misses
+			if err := localdata.Provide(d); err != nil {
+				return hook.NotHere(err)
 			}
 		}
 		return nil

@@ -86,7 +86,7 @@ func (h *Hook) Seal(_ context.Context, o hook.Request) (res hook.Result, _ error
 			return res, fmt.Errorf("restore what earlier attempts wrote into dataset %s: %w", p.Dataset, err)
 		}
 		if layer := h.layers[p.Name]; layer.Unsafe || removeAgain(p.Parts(state), layer) != nil {
-			res.Notes = append(res.Notes, message.New("layer.renames_undone", "dataset", p.Dataset))
+			res.Notes = append(res.Notes, message.New("layer.renames_undone", "dataset", cmp.Or(p.Dataset, p.Name)))
 		}
 		delete(h.layers, p.Name) // the new layer has it all
 	}

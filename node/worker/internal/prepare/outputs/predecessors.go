@@ -102,6 +102,11 @@ func (h *Predecessors) bring(ctx context.Context, o hook.Request, from *fsm.Atte
 	if err := root.MkdirAll(layer.Kept, 0o755); err != nil {
 		return err
 	}
+	for name := range layer.Removed { // a layer hides an entry in its own directory of that path
+		if dir := path.Dir(runs.UnescapePath(name)); fs.ValidPath(dir) && !layer.Hides(dir) {
+			_ = root.MkdirAll(path.Join(layer.Kept, dir), 0o755) // Hook reports what it cannot hide
+		}
+	}
 	return h.Source.BringWritten(ctx, o.Experiment.User, from, w, root, layer.Kept)
 }
 

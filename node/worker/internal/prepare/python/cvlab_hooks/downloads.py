@@ -57,23 +57,51 @@ def through_cache(plain: Callable[..., Any], cache: str) -> Callable[..., Any]:
     def download(url: str, root: Any, filename: Any = None, md5: Any = None, *args: Any, **kwargs: Any) -> Any:
         target = os.path.join(os.path.expanduser(root), filename or os.path.basename(url))
         kept = os.path.join(cache, hashlib.sha256(f"{url} {md5}".encode()).hexdigest()[:32])
-        place = None if os.path.exists(target) else lock(kept)
-        if place is None:
+        made = None if os.path.exists(target) else cached(kept, lambda to: plain(url, to, "file", md5, *args, **kwargs))
+        if made is None:
             return plain(url, root, filename, md5, *args, **kwargs)
-        file = os.path.join(kept, "file")
-        try:
-            if not os.path.exists(file):
-                with contextlib.suppress(FileNotFoundError):
-                    os.remove(file + ".part")  # it would pass for complete without a checksum
-                plain(url, kept, "file.part", md5, *args, **kwargs)
-                os.rename(file + ".part", file)
-        finally:
-            os.close(place)
         os.makedirs(os.path.dirname(target) or ".", exist_ok=True)
-        shutil.copyfile(file, target)
+        try:
+            os.link(os.path.join(made, "file"), target)
+        except OSError:  # a layer is another file system
+            shutil.copyfile(os.path.join(made, "file"), target)
         return None
 
     return download
+
+
+def cached(entry: str, fill: Callable[[str], Any]) -> Optional[str]:
+    """Return the directory of a cache's entry, which one process fills, or None without a cache."""
+    place = lock(entry)
+    if place is None:
+        return None
+    whole, partial = os.path.join(entry, "whole"), os.path.join(entry, "partial")
+    try:
+        if not os.path.exists(whole):
+            shutil.rmtree(partial, ignore_errors=True)
+            os.mkdir(partial)
+            fill(partial)
+            os.rename(partial, whole)
+    finally:
+        os.close(place)
+    return whole
+
+
+def link_extracted(archive: Any, to: Any, plain: Callable[..., Any]) -> bool:
+    """Link the content of an archive from the cache, so that each version of the code adds no copy."""
+    cache, info = os.environ.get("CVLAB_DOWNLOADS"), os.stat(archive)
+    if not cache or info.st_nlink == 1:
+        return False
+    made = cached(os.path.join(cache, f"{info.st_ino}-{info.st_mtime_ns}"), lambda into: plain(archive, into, False))
+    try:
+        for directory, inner, files in os.walk(made) if made else ():
+            target = os.path.join(to, os.path.relpath(directory, made))
+            os.makedirs(target, exist_ok=True)
+            for name in files + [name for name in inner if os.path.islink(os.path.join(directory, name))]:
+                os.link(os.path.join(directory, name), os.path.join(target, name), follow_symlinks=False)
+    except OSError:
+        return False
+    return made is not None
 
 
 def method_in_turn(plain: Callable[..., Any]) -> Callable[..., Any]:
@@ -146,7 +174,7 @@ def once(plain: Callable[..., Any]) -> Callable[..., Any]:
     @functools.wraps(plain)
     def extract(from_path: Any, to_path: Any = None, remove_finished: bool = False) -> Any:
         to = os.path.dirname(from_path) if to_path is None else to_path
-        if remove_finished or not is_unpacked(from_path, to):
+        if remove_finished or not (is_unpacked(from_path, to) or link_extracted(from_path, to, plain)):
             return plain(from_path, to_path, remove_finished)
         return to
 
