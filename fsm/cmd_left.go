@@ -46,7 +46,7 @@ func (c *ReportLeft) apply(t *tx) Result {
 		all = append(all, c.Left)
 	}
 	a.Left = all
-	t.noteWrittenInPlace(a, slices.Concat(c.Paths, c.Guessed))
+	t.noteWrittenInPlace(t.view().Experiment(a.Experiment), a)
 	t.putOpenAttempt(a)
 	return ok()
 }

@@ -53,6 +53,7 @@ func (a *Attempt) noteWritten(report []Written) {
 // afterData decides what follows for the directories of an experiment whose attempt has ended.
 func (t *tx) afterData(e *Experiment, a *Attempt) {
 	terminal := t.view().Spec(e).Terminal
+	t.noteWrittenInPlace(e, a)
 	switch {
 	case e.Copies == nil && e.Status != Completed && !a.StartedAt.IsZero():
 		t.noteChanged(terminal) // the next attempt needs what this one wrote in place

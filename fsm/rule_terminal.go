@@ -84,13 +84,20 @@ func (v View) Predecessors(s *Spec) (found []*Experiment) {
 // Unreturned returns the predecessors of a spec whose writes its directories lack.
 func (v View) Unreturned(s *Spec) []*Experiment {
 	return slices.DeleteFunc(v.Predecessors(s), func(e *Experiment) bool {
-		return e.PutBack == nil || e.PutBack.Reason.IsZero() || !e.HasFiles() || !s.Terminal.shares(v.Spec(e).Terminal)
+		return !e.lacksPutBack() || !s.Terminal.shares(v.Spec(e).Terminal)
 	})
+}
+
+func (e *Experiment) lacksPutBack() bool {
+	return e.PutBack != nil && !e.PutBack.Reason.IsZero() && e.HasFiles()
 }
 
 // InPlaceOn returns the machine on which a run that has no Copies uses its directories themselves,
 // or "" if it needs copies everywhere.
 func (v View) InPlaceOn(s *Spec) string {
+	if a := v.Attempt(s.Continues); a != nil && v.Experiment(a.Experiment).lacksPutBack() {
+		return "" // the checkpoint to continue from may be among those files
+	}
 	if s.Terminal.Borrowed || s.Device.Nodes > 1 || len(v.Unreturned(s)) > 0 {
 		return ""
 	}
@@ -145,10 +152,12 @@ func (t *tx) noteChanged(changed *Terminal) {
 	}
 }
 
-// noteWrittenInPlace calls noteChanged if an attempt has written to paths in its directories.
-func (t *tx) noteWrittenInPlace(a *Attempt, paths []string) {
-	e := t.view().Experiment(a.Experiment)
-	if terminal := t.view().Spec(e).Terminal; e.Copies == nil && slices.ContainsFunc(paths, terminal.Overlaps) {
+// noteWrittenInPlace calls noteChanged if an attempt has written into its directories. One that is
+// still running may not have finished that.
+func (t *tx) noteWrittenInPlace(e *Experiment, a *Attempt) {
+	terminal := t.view().Spec(e).Terminal
+	isInside := func(l Left) bool { return slices.ContainsFunc(slices.Concat(l.Paths, l.Guessed), terminal.Overlaps) }
+	if e.Copies == nil && !a.Open() && slices.ContainsFunc(a.Left, isInside) {
 		t.noteChanged(terminal)
 	}
 }

@@ -43,7 +43,7 @@ func TestAttemptsKeepTheCopiesThatTheRunBeganWith(t *testing.T) {
 	l.ok(&fsm.Cancel{Experiments: ids[:1]})
 	l.now = l.now.Add(48 * time.Hour)
 	l.ok(&fsm.CollectTrees{})
-	l.wantHolders("old", "")
+	l.wantHolders("old", "gone")
 	l.wantHolders("new", "a:complete b:complete/data")
 	l.ok(&fsm.Retry{Experiments: ids[:1]})
 	wantEqual(t, "the copies of a retry whose data is gone", l.experiment(ids[0]).Copies, nil)

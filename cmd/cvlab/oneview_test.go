@@ -141,8 +141,8 @@ func (l viewLab) comparesTrees(seed uint64) {
 	var changes []string
 	for i, user := range l.users {
 		for _, machine := range []string{"m1", "m2"} {
-			out := l.sh(user+expand(`run -f --no-code --device `+machine+` --dataset NAME --dataset NAME=/cvlab-test/all --dataset NAME:train=part \
-				--dataset NAME:train=/cvlab-test/part --local-data none -- READ write data/NAME SET /cvlab-test/all part /cvlab-test/part`), "remove ")
+			out := l.sh(user+expand(`run -f --no-code --device `+machine+` --dataset NAME@1 --dataset NAME@1=/cvlab-test/all --dataset NAME@1:train=part \
+				--dataset NAME@1:train=/cvlab-test/part --local-data none -- READ write data/NAME SET /cvlab-test/all part /cvlab-test/part`), "remove ")
 			if diff := cmp.Diff(want, lines(out, "read")); diff != "" {
 				l.t.Fatalf("seed %d, user %d (-terminal +%s):\n%s", seed, i, machine, diff)
 			}

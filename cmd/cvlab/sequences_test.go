@@ -181,6 +181,9 @@ func TestWritesComeBackToTheSubmitter(t *testing.T) {
 	l.sh("cvlab project set default --share-code; rm -r data/cache; chmod -R a+rwX data")
 	l.sh(l.users[1]+"cvlab rerun -f --device m1 "+word(id)+"; test ! -e data/cache", "another member's")
 
+	// cvlab-kit runs beside its code, and reaches the copy through two links.
+	l.sh("sh -ec '"+strings.ReplaceAll(smallKit, "'", `'"'"'`)+"mkdir -p data/pets; echo 1 >data/pets/a' ~/kit; chown -R "+l.owner+" ~/kit; cd ~/kit; run -f --yes --python none --device m2 config.yaml; ls data", "sees pets .", "cifar\npets")
+
 	l.continuesWithItsData()
 }
 

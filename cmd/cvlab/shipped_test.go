@@ -160,6 +160,7 @@ cvlab run --dry-run --gpus 0 -- $PYTHON train.py >preview; grep -E '^  (shipped|
 id=$(hold -- $PYTHON train.py); put local.yaml 'lr: 1'; finish $id | tail -3
 cvlab show $id | grep -E '^(shipped|left)' | grep -v code | tr -s ' ' | diff -b - <(sed 's/^ *//' ../list); tr -s ' ' <../list
 cvlab rerun $id --current -f | grep lr:
+put eval.py 'open("ckpt.pt").read(); open("ckpt.pt", "w")'; cvlab run -f --gpus 0 -- $PYTHON eval.py 2>&1 | grep -c 'pass --with ckpt.pt' || true
 export CVLAB_TOKEN=$BO; { cvlab logs $id; cvlab show --json $id; } >../seen; grep -c 'canary\|local.yaml' ../seen || true`,
 		"PYTHON="+needs.Python(t, "venv"), "BO="+l.tokenOf("bo"))
 	const want = `lr: 0.5
@@ -170,6 +171,7 @@ fresh
  shipped pretrained/backbone.pth
  left behind ckpt.pt: an output of an earlier training; to ship it, pass --with ckpt.pt
 lr: 1
+1
 0
 `
 	if got != want || strings.Contains(said, "note:") {

@@ -20,7 +20,7 @@ func TestEachOptionIsDeclaredOnce(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	keys := []string{"config", "key", "continue"} // the submission itself
+	keys := []string{"config", "key", "continue", "terminal"} // the submission itself
 	for _, o := range Options() {
 		keys = append(keys, o.Key)
 		if en["option."+o.Key] == "" {

@@ -60,14 +60,14 @@ func inputList(s *fsm.Spec) (list []api.ListedInput) {
 		add(api.WayData, api.InputPath, dir, message.New("inputs.local", "path", dir))
 	}
 	for _, left := range terminal.Left {
-		kind, why := whyLeft(left)
+		kind, why := WhyLeft(left)
 		add(api.WayLeft, kind, left.Name, why)
 	}
 	return list
 }
 
-// whyLeft returns the reason and the remedy for an input that does not follow a run.
-func whyLeft(left fsm.LeftBehind) (api.InputKind, message.Message) {
+// WhyLeft returns the reason and the remedy for an input that does not follow a run.
+func WhyLeft(left fsm.LeftBehind) (api.InputKind, message.Message) {
 	switch {
 	case left.Cause == fsm.LeftSecret:
 		return api.InputVariable, message.New("inputs.left_secret", "name", left.Name)

@@ -1226,6 +1226,7 @@ export interface Input {
   dataset?: string;
   hub?: string;
   kind: string;
+  latest?: boolean;
   path: string;
   subdirectory?: string;
   tree: string;

@@ -136,7 +136,7 @@ func (s *Handlers) Why(w http.ResponseWriter, r *http.Request) error {
 				x.Codes.Set(field, got.Codes[field])
 			}
 		}
-		if hint := cmp.Or(s.findInPredecessors(r, presenter.View, e), s.findMissing(r, presenter, e), presenter.Remedy(e)); !hint.IsZero() {
+		if hint := cmp.Or(s.findOmitted(r, presenter.View, e), s.findMissing(r, presenter, e), presenter.Remedy(e)); !hint.IsZero() {
 			x.Hints = x.Codes.SayAll("hints", []message.Message{hint})
 		}
 		facts.Diagnosis = x.Codes.Of("hints.0", cmp.Or(x.Hints...))

@@ -1,6 +1,7 @@
 package experiments
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io/fs"
@@ -62,9 +63,10 @@ var (
 	namedFile = regexp.MustCompile(`['"‘]([^'"’\s]+)['"’]|([^\s'":]+\.\w+)|([^\s:]+): No such file`)
 )
 
-// findInPredecessors returns the --file option for a file on which an experiment has failed, if a
-// run that it has waited for has that result. It lists only what the run's owner may copy.
-func (s *Handlers) findInPredecessors(r *http.Request, v fsm.View, e *fsm.Experiment) message.Message {
+// findOmitted returns the --file option for a file on which an experiment has failed, if a
+// run that it has waited for has that result. It lists only what the run's owner may copy. For a
+// file that the submission has left behind, it returns the remedy.
+func (s *Handlers) findOmitted(r *http.Request, v fsm.View, e *fsm.Experiment) message.Message {
 	a := v.Attempt(e.Token)
 	if e.Status != fsm.Failed || a == nil || handler.MayChange(handler.CallerOf(r), e) != nil || !saysMissing.MatchString(a.Message.String()) {
 		return message.Message{}
@@ -87,6 +89,12 @@ func (s *Handlers) findInPredecessors(r *http.Request, v fsm.View, e *fsm.Experi
 				choice := cmdline.ShellWord(fmt.Sprintf("%s=%d/%s", name, id, found[0]))
 				return message.New("saved.in_predecessor", "name", name, "source", id, "experiment", e.ID, "choice", choice)
 			}
+		}
+	}
+	for _, left := range cmp.Or(asked.Terminal, &fsm.Terminal{}).Left {
+		if strings.Contains(a.Message.String(), left.Name) {
+			_, why := present.WhyLeft(left)
+			return why
 		}
 	}
 	return message.Message{}

@@ -159,6 +159,13 @@ func (c *Hook) bringCode(ctx context.Context, o hook.Request, res *hook.Result) 
 	if err := enterCopy(o, res, list.origin(), into); err != nil || !o.Spec.NeedsKit() {
 		return err
 	}
+	// The submitter's directory may not be there before the job's mounts are.
+	data := filepath.Join(layout.CodeDir, "data")
+	if target, err := os.Readlink(filepath.Join(job.Dir, data)); err == nil && o.Spec.Terminal.Overlaps(target) {
+		if err := os.Symlink(data, filepath.Join(job.Dir, "data")); !errors.Is(err, fs.ErrExist) {
+			return err
+		}
+	}
 	return c.Dirs.LinkData(job.Account, job.Dir, c.kitDir)
 }
 

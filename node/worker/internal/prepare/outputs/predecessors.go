@@ -43,7 +43,7 @@ func (h *Predecessors) Populate(ctx context.Context, o hook.Request) (none hook.
 	unreturned := v.Unreturned(&o.Spec)
 	for _, e := range v.Predecessors(&o.Spec) {
 		a := v.Attempt(e.Token)
-		if a == nil || !e.HasFiles() {
+		if a == nil || !e.HasFiles() || v.For(o.Experiment.User).Hides(e.ID) {
 			continue
 		}
 		for _, w := range a.Written {
