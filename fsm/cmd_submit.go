@@ -51,7 +51,9 @@ func (c *Submit) apply(t *tx) Result {
 // created. It lets a node describe them before its own replica has applied the entry.
 func (v View) Submitted(c *Submit, by string, at time.Time, r Result) View {
 	t := &tx{tables: *newTables(), edit: new(edit), index: r.Index, by: by, now: at.UTC(), texts: texts{}}
-	t.meta.Version, t.meta.Time, t.meta.Experiments = v.meta.Version, toNano(at), r.Experiments[0]-1
+	t.meta.Version = v.meta.Version
+	t.meta.Time = toNano(at)
+	t.meta.Experiments = r.Experiments[0] - 1
 	c.create(t, len(r.Experiments))
 	s := New()
 	s.show(r.Index, t.tables)
@@ -159,7 +161,8 @@ func (t *tx) putExperiment(e *Experiment) {
 
 func (t *tx) storeExperiment(e *Experiment) {
 	t.holdIfLostInBackup(e)
-	e.ModifyIndex, e.Message = t.index, t.stored(e.Message)
+	e.ModifyIndex = t.index
+	e.Message = t.stored(e.Message)
 	e.dropTerms()
 	t.noteQueued(e)
 	t.keepForRetry(e)

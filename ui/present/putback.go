@@ -14,7 +14,8 @@ import (
 // Condition. Its paths are only for readers of the code.
 func (s *Presenter) putBack(e *fsm.Experiment) (none api.Condition) {
 	p := e.PutBack
-	if p == nil || (!p.Pending && p.Reason.IsZero()) || !e.HasFiles() || s.View.HidesCode(s.View.Batch(e.Batch)) {
+	isSettled := p == nil || (!p.Pending && p.Reason.IsZero())
+	if isSettled || !e.HasFiles() || s.View.HidesCode(s.View.Batch(e.Batch)) {
 		return none
 	}
 	terminal := s.View.Spec(e).Terminal

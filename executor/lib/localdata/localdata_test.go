@@ -37,8 +37,8 @@ func TestHolds(t *testing.T) {
 			t.Errorf("%q: got %v", entries, got)
 		}
 	}
-	if dir := makeDir(t, "file"); Holds(dir+"/missing") || Holds(dir+"/file") {
-		t.Error("something other than a directory holds data")
+	if dir := makeDir(t, "file"); Holds(dir+"/missing") || !Holds(dir+"/file") {
+		t.Error("a missing path holds data, or a file does not")
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/internal/runfiles"
@@ -95,7 +96,7 @@ func (d *delivery) put(ctx context.Context, units []*unit, confirm func() error)
 				return err
 			}
 		}
-		return nil
+		return flush(staged)
 	})
 }
 
@@ -230,20 +231,17 @@ func (d *delivery) write(ctx context.Context, f runfiles.WrittenFile, u *unit) e
 	})
 }
 
-// flush makes staged units durable, so that a power cut leaves no cache with empty files.
+// flush makes units durable, so that a power cut leaves no cache with empty files.
 func flush(units []*unit) error {
 	synced := map[uint64]bool{}
 	for _, u := range units {
-		dir, err := os.Open(path.Dir(u.staged))
-		if err != nil {
-			return err
-		}
 		var st unix.Stat_t
-		if err = unix.Fstat(int(dir.Fd()), &st); err == nil && !synced[st.Dev] {
+		err := unix.Stat(path.Dir(u.staged), &st)
+		if err == nil && !synced[st.Dev] {
 			synced[st.Dev] = true
-			err = unix.Syncfs(int(dir.Fd()))
+			err = atomicfile.SyncDisk(path.Dir(u.staged))
 		}
-		if err := errors.Join(err, dir.Close()); err != nil {
+		if err != nil {
 			return err
 		}
 	}

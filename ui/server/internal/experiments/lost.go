@@ -44,7 +44,8 @@ func (s *Handlers) lostFiles(r *http.Request, v fsm.View, experiment uint64) mes
 func (s *Handlers) oldFiles(r *http.Request, v fsm.View, e *fsm.Experiment, known api.Conditions) api.Conditions {
 	a := v.Attempt(e.Token)
 	isHeard := e.Status == fsm.Running && !known.Has(api.ConditionUnreachable)
-	if a == nil || isHeard || a.StartedAt.IsZero() || a.FilesDeleted || (a.Class == fsm.ClassCompleted && a.DiskFinal) {
+	isWhole := a != nil && a.Class == fsm.ClassCompleted && a.DiskFinal
+	if a == nil || isHeard || isWhole || a.StartedAt.IsZero() || a.FilesDeleted {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), time.Second)
