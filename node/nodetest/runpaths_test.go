@@ -133,10 +133,10 @@ func optionsWithRunBytes() map[string][]string {
 
 // optionsWithoutRunBytes lists the fields that refer to no other run or only wait for one. A single
 // check rejects placeholders for hidden values in all text of a submission. Only a rerun by the
-// owner accepts continue; see TestContinue.
+// owner accepts continue; see TestContinue. What predecessors wrote into data is read as files is.
 const optionsWithoutRunBytes = `key name project priority device gpus gpu_memory cpus memory on_stall nodes where search hydra_sweep env after after_any after_failure hold
 	time_limit preemptible resumable resume on_resume tty retries max_parallel environment image launcher interactive idle_limit on_contact_loss lease copy_within notify notify_on script sbatch stdin exported active_environments
-	datasets local_data environment_snapshots continue`
+	datasets local_data environment_snapshots continue terminal`
 
 func wantClassified(t *testing.T, all, with, without []string) {
 	t.Helper()

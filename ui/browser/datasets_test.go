@@ -174,6 +174,7 @@ func TestDatasetsPage(t *testing.T) {
 	x.until(`document.querySelector(".submit .main").ariaDisabled === "false"`)
 	x.click(".submit .main")
 	x.see(".toast a")
+	l.apply(nodes[0].ID, &fsm.UseLatest{Batch: 1, Node: nodes[0].ID}) // the original is unchanged
 	x.walk("/queue?sweep=1")
 	x.read("40%", ".state")
 	x.click(".why", "pets")

@@ -17,7 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/cluster/runs"
-	"github.com/deveronica/cvlab/executor/testlib/needs"
+	requires "github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/node/internal/runfiles"
 	"github.com/deveronica/cvlab/ui/runaccess"
 )
@@ -83,17 +83,17 @@ func TestADeliveryKeepsWhatAppearsMeanwhile(t *testing.T) {
 }
 
 func TestPowerLossAfterADelivery(t *testing.T) {
-	needs.Root(t)
+	requires.Root(t)
 	mount := func(image string) string {
 		dir := t.TempDir()
 		if out, err := exec.Command("mount", "-o", "loop", image, dir).CombinedOutput(); err != nil {
-			needs.Missing(t, "cannot mount a loop device: %v: %s", err, out)
+			requires.Missing(t, "cannot mount a loop device: %v: %s", err, out)
 		}
 		t.Cleanup(func() { _ = unix.Unmount(dir, unix.MNT_DETACH) })
 		return dir
 	}
 	image := t.TempDir() + "/image"
-	err := errors.Join(os.WriteFile(image, nil, 0o600), os.Truncate(image, 8<<20), exec.Command(needs.Program(t, "mkfs.ext4", "e2fsprogs"), "-q", image).Run())
+	err := errors.Join(os.WriteFile(image, nil, 0o600), os.Truncate(image, 8<<20), exec.Command(requires.Program(t, "mkfs.ext4", "e2fsprogs"), "-q", image).Run())
 	_, putErr := deliverTo(t, mount(image), func() error { return nil }, "cache/a")
 	survived, readErr := os.ReadFile(image)
 	if err := errors.Join(err, putErr, readErr, os.WriteFile(image+"2", survived, 0o600)); err != nil {

@@ -36,10 +36,11 @@ def take_turns(datasets: Any) -> None:
     datasets.utils.extract_archive = once(datasets.utils.extract_archive)
     cache = os.environ.get("CVLAB_DOWNLOADS")
     if cache:
+        wrapped = through_cache(datasets.utils.download_url, cache)
         plain = datasets.utils.download_url
         for name, module in list(sys.modules.items()):  # each has imported the function
             if name.startswith(datasets.__name__) and vars(module).get("download_url") is plain:
-                vars(module)["download_url"] = through_cache(plain, cache)
+                vars(module)["download_url"] = wrapped
     public: "list[Any]" = [kind for kind in vars(datasets).values() if isinstance(kind, type)]
     for kind in {base for child in public for base in child.__mro__ if base.__module__.startswith(datasets.__name__)}:
         for name in METHODS:
