@@ -112,7 +112,7 @@ echo latent >cached/1.npz; ln -s 1.npz cached/last; echo mask >/cvlab-test/train
 }
 
 func (l viewLab) keepsWritesOfACancelledRun() {
-	id := l.first(l.sh(`run --device m2 --dataset shots -- sh -ec 'echo mask >data/shots/1.png; echo started >"$0/$CVLAB_EXPERIMENT"; exec sleep 1000' ` + l.witness))
+	id := l.first(l.sh(`run --local-data none --device m2 --dataset shots -- sh -ec 'echo mask >data/shots/1.png; echo started >"$0/$CVLAB_EXPERIMENT"; exec sleep 1000' ` + l.witness))
 	l.eventually(time.Minute, "the run", func() bool { return len(l.witnessed(id)) > 0 })
 	l.sh("cvlab cancel " + word(id))
 	l.waitStatus(l.machines[0], id, fsm.Cancelled)
@@ -122,7 +122,7 @@ func (l viewLab) keepsWritesOfACancelledRun() {
 
 // namesWritesThatItCannotMove removes the run directory under a job.
 func (l viewLab) namesWritesThatItCannotMove() {
-	id := l.first(l.sh(`run --no-code --device m2 --dataset shots=/cvlab-test/shots -- sh -c 'echo mask >/cvlab-test/shots/1.png; echo started >"$0/$CVLAB_EXPERIMENT"
+	id := l.first(l.sh(`run --local-data none --no-code --device m2 --dataset shots=/cvlab-test/shots -- sh -c 'echo mask >/cvlab-test/shots/1.png; echo started >"$0/$CVLAB_EXPERIMENT"
 until [ -e "$0/go-$CVLAB_EXPERIMENT" ]; do sleep 0.1; done' ` + l.witness))
 	l.eventually(time.Minute, "the run", func() bool { return len(l.witnessed(id)) > 0 })
 	runDir := filepath.Join(l.machines[1].Dir, "runs", word(id))

@@ -189,7 +189,7 @@ END
 
 // sharesTheLayerWithSessions also checks what becomes of the files in a layer.
 func (l viewLab) sharesTheLayerWithSessions() {
-	id := l.first(l.sh(`run --device m2 --dataset db -- sh -ec 'cd data/db; echo weights >last.pt; echo started >"$0/$CVLAB_EXPERIMENT"
+	id := l.first(l.sh(`run --device m2 --local-data none --dataset db -- sh -ec 'cd data/db; echo weights >last.pt; echo started >"$0/$CVLAB_EXPERIMENT"
 until [ -e notes.txt ]; do sleep 0.1; done' ` + l.witness))
 	l.eventually(time.Minute, "the run", func() bool { return len(l.witnessed(id)) > 0 })
 	l.sh("cvlab exec "+word(id)+" -- sh -c 'cat data/db/last.pt; echo stop >data/db/notes.txt'", "weights")
@@ -203,5 +203,5 @@ until [ -e notes.txt ]; do sleep 0.1; done' ` + l.witness))
 
 func (l viewLab) hidesNoOtherData() {
 	l.mustOn(l.machines[2], "mkdir db; echo 'of m3' >db/.own")
-	l.sh(`run -f --device m3 --dataset db -- sh -ec 'cd data/db; ls; cat labels.cache; cd "$0/../local"; cat db/.own' `+l.witness, "data.mdb", "registered\n", "of m3", "has other data")
+	l.sh(`run -f --device m3 --local-data none --dataset db@1 -- sh -ec 'cd data/db; ls; cat labels.cache; cd "$0/../local"; cat db/.own' `+l.witness, "data.mdb", "registered\n", "of m3", "has other data")
 }
