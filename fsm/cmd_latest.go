@@ -17,7 +17,7 @@ func (v View) Unchecked(s *Spec) (found []*Dataset) {
 	return found
 }
 
-// UseLatest gives a batch the current versions of the datasets whose originals a machine has just
+// UseLatest moves a batch to the current versions of the datasets whose originals a machine has just
 // read. A batch that has started without waiting for that keeps its versions.
 type UseLatest struct {
 	Batch uint64 `json:"batch"`

@@ -112,8 +112,8 @@ func (v View) WithScan(e *Experiment, s *Spec) []Input {
 	return slices.Concat(s.Inputs, v.Batch(e.Batch).Scan.Inputs)
 }
 
-// assignCopies gives an experiment the trees of its directories, unless it can do without them on
-// a machine. It returns the reason if there are none yet.
+// assignCopies sets an experiment's Copies to the last scan, unless it uses its directories in place
+// on a machine. It returns the reason if there are none yet.
 func (t *tx) assignCopies(e *Experiment, node string) message.Message {
 	b := t.view().Batch(e.Batch)
 	s := t.view().Spec(e)

@@ -88,7 +88,7 @@ func (j Inputs) BringWritten(ctx context.Context, user string, of *fsm.Attempt, 
 	return nil
 }
 
-// dateLink gives a link the time of supplied files.
+// dateLink sets a link's time to that of supplied files.
 func dateLink(root *os.Root, name string) error {
 	dir, err := root.Open(path.Dir(name))
 	if err != nil {

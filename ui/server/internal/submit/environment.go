@@ -164,8 +164,8 @@ func (s *Handlers) latestSnapshot(v fsm.View, user string, match func(*fsm.Tree)
 	return latest
 }
 
-// inheritExported gives made the exported variables of e: all if they are the caller's own, and its
-// parameters if the caller may read its code. Those of the caller's terminal take precedence.
+// inheritExported copies the exported variables of e to made: all if they are the caller's own, and
+// its parameters if the caller may read its code. Those of the caller's terminal take precedence.
 func (s *Handlers) inheritExported(r *http.Request, e *fsm.Experiment, made *spec.Result, q spec.Request) {
 	v := s.View(r)
 	old := v.Spec(e)
