@@ -1,13 +1,17 @@
 package fsm
 
 import (
+	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// Written describes what an attempt has changed in a dataset or in the copy of a directory.
+// Written describes what an attempt has changed in a dataset, in the copy of a directory, or in its
+// OwnData.
 type Written struct {
+	// Tree is empty for OwnData.
 	Tree string `json:"tree"`
 	// Kept is the directory of the run that has the files, and Files their number.
 	Kept  string `json:"kept"`
@@ -16,7 +20,7 @@ type Written struct {
 	Removed bool `json:"removed,omitempty"`
 }
 
-// PutBack is the state of the files that an ended experiment has written into its Copies.
+// PutBack is the state of the files that an ended experiment has written into its Copies or OwnData.
 type PutBack struct {
 	// Pending is set until the submitting machine has dealt with them, and Delayed once it has
 	// failed to read them.
@@ -26,22 +30,37 @@ type PutBack struct {
 	Reason message.Message `json:"reason,omitzero"`
 }
 
-// WrittenToCopies returns what an experiment's last attempt has changed in its Copies.
-func (v View) WrittenToCopies(e *Experiment) []Written {
+// Destination returns the submitter's directory in which written files belong, or "" if they are a
+// dataset's. s is the spec of their experiment.
+func (w Written) Destination(s *Spec) string {
+	for _, own := range s.OwnData() {
+		if w.Tree == "" && w.Kept == own.At {
+			return own.Path
+		}
+	}
+	for _, in := range s.Inputs {
+		if in.Tree == w.Tree && in.IsCopy() {
+			return strings.TrimSuffix(in.Path, "/"+in.Sub)
+		}
+	}
+	return ""
+}
+
+// ToPutBack returns what an experiment's last attempt has written that has a Destination.
+func (v View) ToPutBack(e *Experiment) []Written {
 	a := v.Attempt(e.Token)
-	if a == nil || e.Copies == nil {
+	if a == nil {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(a.Written), func(w Written) bool {
-		return !slices.ContainsFunc(e.Copies.Inputs, func(in Input) bool { return in.Tree == w.Tree })
-	})
+	return slices.DeleteFunc(slices.Clone(a.Written), func(w Written) bool { return w.Destination(v.Spec(e)) == "" })
 }
 
 // noteWritten merges the report of one of an attempt's machines.
 func (a *Attempt) noteWritten(report []Written) {
 	a.Written = slices.Clone(a.Written)
 	for _, w := range report[:min(len(report), MaxInputs)] {
-		if i := slices.IndexFunc(a.Written, func(o Written) bool { return o.Tree == w.Tree }); i >= 0 {
+		isSame := func(o Written) bool { return o.Tree == w.Tree && (w.Tree != "" || o.Kept == w.Kept) }
+		if i := slices.IndexFunc(a.Written, isSame); i >= 0 {
 			a.Written[i].Files = max(a.Written[i].Files, w.Files)
 			a.Written[i].Removed = a.Written[i].Removed || w.Removed
 		} else {
@@ -54,10 +73,11 @@ func (a *Attempt) noteWritten(report []Written) {
 func (t *tx) afterData(e *Experiment, a *Attempt) {
 	terminal := t.view().Spec(e).Terminal
 	t.noteWrittenInPlace(e, a)
-	switch {
-	case e.Copies == nil && e.Status != Completed && !a.StartedAt.IsZero():
+	if e.Copies == nil && e.Status != Completed && !a.StartedAt.IsZero() {
 		t.noteChanged(terminal) // the next attempt needs what this one wrote in place
-	case !e.Status.Ended() || len(t.view().WrittenToCopies(e)) == 0:
+	}
+	switch {
+	case !e.Status.Ended() || len(t.view().ToPutBack(e)) == 0:
 	case terminal.Borrowed:
 		e.PutBack = &PutBack{Reason: message.New("terminal.borrowed")}
 	case e.Status != Completed:
@@ -65,7 +85,7 @@ func (t *tx) afterData(e *Experiment, a *Attempt) {
 	default:
 		e.PutBack = &PutBack{Pending: true}
 		t.meta.PutBacks = append(slices.Clip(t.meta.PutBacks), e.ID)
-		for _, in := range e.Copies.Inputs { // their manifests tell what has changed since
+		for _, in := range cmp.Or(e.Copies, &Copies{}).Inputs { // their manifests tell what has changed since
 			if tree := t.tree(in.Tree); tree != nil && tree.CachedUntil.Before(t.now.Add(earlierCached)) {
 				tree.CachedUntil = t.now.Add(earlierCached)
 				t.put(tree)

@@ -47,17 +47,36 @@ func (s *Spec) Directories() []Directory {
 	return s.Terminal.Directories
 }
 
-// Overlaps reports whether a path is in or above one of the directories.
+// OwnData returns the data directories of which a spec's runs may have their own.
+func (s *Spec) OwnData() []OwnData {
+	if s.Terminal == nil {
+		return nil
+	}
+	return s.Terminal.Own
+}
+
+// Overlaps reports whether a path is in or above one of the directories, and not in a dataset there.
 func (t *Terminal) Overlaps(name string) bool {
 	return t != nil && slices.ContainsFunc(t.Directories, func(d Directory) bool {
-		return subpath.Within(name, d.Path) || subpath.Within(d.Path, name)
+		rest, isInside := subpath.Rel(name, d.Path)
+		return (isInside && !slices.Contains(d.Except, rest)) || subpath.Within(d.Path, name)
 	})
 }
 
+// shares reports whether runs from other may write into the data of t.
 func (t *Terminal) shares(other *Terminal) bool {
-	return t != nil && other != nil && t.Node == other.Node &&
-		slices.ContainsFunc(other.Directories, func(d Directory) bool { return t.Overlaps(d.Path) })
+	if t == nil || other == nil || t.Node != other.Node {
+		return false
+	}
+	uses := func(dir string) bool {
+		return t.Overlaps(dir) || slices.ContainsFunc(t.Own, func(o OwnData) bool { return o.Path == dir })
+	}
+	return slices.ContainsFunc(other.Directories, func(d Directory) bool { return uses(d.Path) }) ||
+		slices.ContainsFunc(other.Own, func(o OwnData) bool { return uses(o.Path) })
 }
+
+// Parents returns the runs that a spec waits for directly.
+func (s *Spec) Parents() []uint64 { return slices.Concat(s.After, s.AfterAny, s.AfterFailure) }
 
 // Predecessors returns the runs that a spec waits for, directly or not, in the order of their IDs.
 func (v View) Predecessors(s *Spec) (found []*Experiment) {
@@ -140,7 +159,7 @@ func (t *tx) renewData(e *Experiment) {
 
 // noteChanged makes the scans of a terminal's directories out of date.
 func (t *tx) noteChanged(changed *Terminal) {
-	if changed == nil || len(changed.Directories) == 0 {
+	if changed == nil || len(changed.Directories)+len(changed.Own) == 0 {
 		return
 	}
 	for _, old := range slices.Collect(t.view().BatchesWithInputs()) {

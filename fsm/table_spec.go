@@ -109,6 +109,8 @@ type Spec struct {
 	// Places maps each directory of LocalData that a dataset may replace later to the path by which
 	// the run reaches it.
 	Places map[string]string `json:"places,omitempty" since:"18"`
+	// BuildsOn are the runs that the original of a rerun came after. It starts with their data too.
+	BuildsOn []uint64 `json:"builds_on,omitempty" since:"20"`
 	// Terminal is nil unless the command line has submitted the spec.
 	Terminal *Terminal `json:"terminal,omitempty" since:"20"`
 	// Unused lists the keys that the request set, but that the program does not receive.

@@ -10,6 +10,8 @@ type Terminal struct {
 	Node string `json:"node,omitempty"`
 	// Directories are the unregistered data on that machine. None lies in another.
 	Directories []Directory `json:"directories,omitempty"`
+	// Own are the data directories of which a run may have its own.
+	Own []OwnData `json:"own,omitempty"`
 	// Borrowed is set if they are another user's. Runs then get only copies, and put nothing back.
 	Borrowed bool `json:"borrowed,omitempty"`
 	// Variables names those of Spec.Exported that the command or its sources read.
@@ -27,8 +29,21 @@ type Directory struct {
 	Path string `json:"path"`
 	// Only limits a copy to these relative paths, which need not exist.
 	Only []string `json:"only,omitempty"`
+	// Except are relative paths that a copy lacks, because datasets appear there.
+	Except []string `json:"except,omitempty"`
+	// Links has the targets of the entries that link to other Directories, which a copy shows there.
+	Links map[string]string `json:"links,omitempty"`
 	// File is set if Path is a single file.
 	File bool `json:"file,omitempty"`
+}
+
+// OwnData is a data directory that is no link in a run, because a part of it is shipped or because
+// it does not follow. What the run adds there is put back. If it is also a Directory, the run gets
+// links to the entries that are not shipped.
+type OwnData struct {
+	// Path is the submitter's directory, and At the run's, relative to its run directory.
+	Path string `json:"path"`
+	At   string `json:"at"`
 }
 
 // input returns the input that provides a tree of the directory. That of a file has only the file.

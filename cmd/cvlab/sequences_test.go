@@ -48,6 +48,8 @@ type twins struct {
 	exports string
 	typed   []string
 	last    uint64 // the last training, if the code and the variables are still the same
+	// frozen is the registered directory, whose edits a rerun does not see.
+	frozen string
 }
 
 func (w *twins) in(dir, script string) string {
@@ -85,7 +87,8 @@ func (w *twins) step(n int) {
 		"echo N >~/weights.pth", "echo 'SCALE = N' >settings.py; rm -rf data/processed", "echo N >pretrained/backbone.pth",
 		"echo 'lr: N' >local.yaml", "echo BATCH=N >.env", "export SEED=N;",
 	), "N", strconv.Itoa(n))
-	if !strings.Contains(edit, " >data/") && !strings.HasPrefix(edit, "rm ") {
+	isData := strings.Contains(edit, " >data/") || strings.HasPrefix(edit, "rm ")
+	if !isData || (w.frozen != "" && strings.Contains(edit, w.frozen)) {
 		w.last = 0
 	}
 	if strings.HasPrefix(edit, "export") {
@@ -93,13 +96,18 @@ func (w *twins) step(n int) {
 	} else {
 		w.both(edit)
 	}
-	switch kind := w.IntN(5); {
+	switch kind := w.IntN(6); {
 	case kind == 0:
 		w.compare(prepare, run()+" -f -- "+prepare)
 	case kind == 1:
 		w.compare(prepare+"; "+train, fmt.Sprintf("%s --name step%d -- %s; %s -f --after step%[2]d -- %[5]s", run(), w.Uint32(), prepare, run(), train))
 	case kind == 2 && w.last != 0:
 		w.compare(train, "cvlab rerun -f --device m3 "+word(w.last))
+	case kind == 3 && n%3 == 0:
+		id := word(w.first(w.in("work", "run --no-snapshot --device m2 -- "+train)))
+		w.machines[1].kill()
+		w.machines[1].start("up")
+		w.compare(train, "cvlab wait "+id+"; cvlab logs "+id)
 	default:
 		w.last = w.first(w.compare(train, run()+" -f -- "+train))
 	}
@@ -110,15 +118,31 @@ func TestARunReadsWhatTheTerminalReads(t *testing.T) {
 	t.Parallel()
 	needs.Program(t, systemPython, "python3")
 	seed, _ := strconv.ParseUint(os.Getenv("RAPID_SEED"), 10, 64)
-	w := &twins{petsLab: newPetsLab(t, diskOptions{ordinary: true}), Rand: rand.New(rand.NewPCG(seed, 0))}
-	w.sh("mkdir ~/twin ~/work; echo w >~/weights.pth")
-	w.both(sequenceProject)
+	for name, c := range map[string]struct{ setup, registered string }{
+		"ignored": {},
+		"tracked": {setup: `echo l >data/labels.csv; sed -i 's,^data/$,data/*\n!data/labels.csv,' .gitignore`},
+		"dataset": {registered: "data/raw"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := &twins{petsLab: newPetsLab(t, diskOptions{ordinary: true}), Rand: rand.New(rand.NewPCG(seed, uint64(name[0]))), frozen: c.registered}
+			w.sh("mkdir ~/twin ~/work; echo w >~/weights.pth")
+			w.both(sequenceProject + c.setup)
+			if c.registered != "" {
+				w.in("work", "cvlab dataset add raw "+c.registered)
+			}
+			w.typeAmongStaleCopies()
+		})
+	}
+}
+
+func (w *twins) typeAmongStaleCopies() {
 	w.mustOn(w.machines[1], "mkdir -p work/data/raw work/data/processed; for f in raw/a.txt raw/old.txt processed/x.txt features.txt; do echo stale >work/data/$f; done; echo stale >weights.pth")
-	for n := range 16 {
+	for n := range 12 {
 		w.step(n + 2)
 	}
 	if out := w.mustOn(w.machines[1], "cat work/data/*/* work/data/features.txt weights.pth"); out != strings.Repeat("stale\n", 5) {
-		t.Errorf("another machine's own files have changed:\n%s", out)
+		w.t.Errorf("another machine's own files have changed:\n%s", out)
 	}
 	w.mustOn(w.machines[2], "test ! -e weights.pth")
 }

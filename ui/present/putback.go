@@ -30,12 +30,10 @@ func (s *Presenter) putBack(e *fsm.Experiment) (none api.Condition) {
 		return api.NewCondition(api.ConditionPuttingBack, api.SeverityInfo, message.New("terminal.putting_back", "node", node), message.Message{})
 	}
 	var commands []string
-	for _, w := range s.View.WrittenToCopies(e) {
-		for _, in := range e.Copies.Inputs {
-			if in.Tree == w.Tree && w.Files > 0 && !terminal.Borrowed {
-				dir := strings.TrimSuffix(in.Path, "/"+in.Sub)
-				commands = append(commands, cmdline.QuoteWords([]string{"cvlab", "get", strconv.FormatUint(e.ID, 10), w.Kept + "/.", "-o", dir}))
-			}
+	for _, w := range s.View.ToPutBack(e) {
+		if w.Files > 0 && !terminal.Borrowed {
+			dir := w.Destination(s.View.Spec(e))
+			commands = append(commands, cmdline.QuoteWords([]string{"cvlab", "get", strconv.FormatUint(e.ID, 10), w.Kept + "/.", "-o", dir}))
 		}
 	}
 	var remedy message.Message

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 )
 
 // Seen is what a supervisor has seen a job write outside its run directory and its layers.
@@ -41,6 +43,9 @@ func ReadSeen(state string) (s Seen) {
 
 // IsBytecode reports whether a path is in one of Python's caches of compiled modules.
 func IsBytecode(path string) bool { return strings.Contains("/"+path+"/", "/__pycache__/") }
+
+// IsCode reports whether a file in a run's own data directory is a script, and so remains private.
+func IsCode(path string) bool { return IsBytecode(path) || cmdline.IsScript(path) }
 
 // housekeeping lists what libraries write into a home unasked: settings, debug logs, and caches that
 // they rebuild offline. Downloads are not among them.

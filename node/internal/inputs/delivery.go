@@ -32,8 +32,8 @@ type delivery struct {
 	owner      *account.Account
 	dir        string
 	experiment uint64
-	// replaceable has the files that the run has changed, and is true for those that nobody else has.
-	replaceable map[string]bool
+	// intact is as in basis. Only its files are replaced.
+	intact map[string]bool
 
 	changed bool
 	left    string // the first path that conflicts with the user's
@@ -48,12 +48,12 @@ type unit struct {
 	replaces fs.FileInfo
 }
 
-// unitsOf groups files by their outermost ancestor that is not among the existing directories.
-func unitsOf(files []runfiles.WrittenFile, existing map[string]bool) (units []*unit) {
+// unitsOf groups files by their outermost ancestor that is new.
+func (d *delivery) unitsOf(files []runfiles.WrittenFile) (units []*unit) {
 	groups := map[string][]runfiles.WrittenFile{}
 	for _, f := range files {
 		name := f.Name
-		for dir := path.Dir(name); dir != "." && !existing[dir]; dir = path.Dir(dir) {
+		for dir := path.Dir(name); dir != "." && !d.intact[path.Join(d.dir, dir)]; dir = path.Dir(dir) {
 			name = dir
 		}
 		groups[name] = append(groups[name], f)
@@ -121,7 +121,7 @@ func (d *delivery) stage(ctx context.Context, u *unit, temporary string) error {
 	for _, f := range u.files {
 		var info fs.FileInfo
 		err := d.owner.Try(func() (err error) { info, err = os.Lstat(path.Join(d.dir, f.Name)); return err })
-		isIntact, wasThere := d.replaceable[f.Name]
+		isIntact, wasThere := d.intact[path.Join(d.dir, f.Name)]
 		switch {
 		case errors.Is(err, fs.ErrNotExist) && !wasThere:
 			lacking = append(lacking, f)

@@ -39,8 +39,8 @@ func deliverTo(t *testing.T, dir string, meanwhile func() error, names ...string
 	for _, name := range names {
 		files = append(files, runfiles.WrittenFile{Name: name, File: runs.File{Size: 3, Modified: time.Unix(16e8, 0)}})
 	}
-	d := &delivery{source: runOf{}, dir: dir, replaceable: map[string]bool{"old": true}}
-	return d, d.put(t.Context(), unitsOf(files, nil), meanwhile)
+	d := &delivery{source: runOf{}, dir: dir, intact: map[string]bool{dir + "/old": true}}
+	return d, d.put(t.Context(), d.unitsOf(files), meanwhile)
 }
 
 func writeOwn(dir, name string) error {

@@ -4,22 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"io"
-	"io/fs"
 	"path"
-	"path/filepath"
 	"slices"
-	"strings"
 
-	"github.com/deveronica/cvlab/cluster/archive/trees"
 	"github.com/deveronica/cvlab/cluster/runs"
-	"github.com/deveronica/cvlab/executor/account"
-	"github.com/deveronica/cvlab/executor/lib/fsutil"
-	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/fsm/spec/cmdline"
-	"github.com/deveronica/cvlab/fsm/spec/pathref"
 	"github.com/deveronica/cvlab/node/internal/runfiles"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/server"
@@ -28,7 +18,7 @@ import (
 // errDeclined is the cause of the errors which say why files stay where they are, for good.
 var errDeclined = errors.New("not put back")
 
-// putBack puts what a completed run has written into its copies into the submitter's directories,
+// putBack puts what a completed run has written into its data into the submitter's directories,
 // and reports the result.
 func (t *terminals) putBack(ctx context.Context, e *fsm.Experiment) error {
 	report := &fsm.ReportPutBack{Experiment: e.ID}
@@ -70,26 +60,28 @@ func (t *terminals) putBackAll(ctx context.Context, e *fsm.Experiment, report *f
 	if err != nil {
 		return err
 	}
-	for _, w := range v.WrittenToCopies(e) {
-		files, err := runfiles.ListWritten(ctx, t.opts.Runs, v.Attempt(e.Token), w)
-		if err != nil {
+	b := &basis{terminals: t, experiment: e, owner: owner, written: map[string]bool{}, intact: map[string]bool{}}
+	all := v.ToPutBack(e)
+	files := make([][]runfiles.WrittenFile, len(all))
+	for i, w := range all {
+		if files[i], err = runfiles.ListWritten(ctx, t.opts.Runs, v.Attempt(e.Token), w); err != nil {
 			return err
 		}
-		tree := v.Tree(w.Tree)
-		if tree == nil {
-			return declined(message.New("terminal.data_changed", "path", w.Kept))
+		for _, f := range files[i] {
+			b.written[path.Join(w.Destination(v.Spec(e)), f.Name)] = true
 		}
-		d := &delivery{source: t.opts.Runs, owner: owner, dir: tree.Path, experiment: e.ID}
-		err = t.deliver(ctx, e, tree, d, files)
-		report.Changed = report.Changed || d.changed
-		if err != nil {
+	}
+	unlock, err := t.lockDirectories(ctx, e.User, v.Spec(e))
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	if err := cmp.Or(b.checkSources(ctx), b.checkData(ctx)); err != nil {
+		return err
+	}
+	for i, w := range all {
+		if err := b.deliver(ctx, w, files[i], report); err != nil {
 			return err
-		}
-		if d.left != "" {
-			report.Reason = cmp.Or(report.Reason, message.New("terminal.data_changed", "path", d.left))
-		}
-		if w.Removed {
-			report.Reason = cmp.Or(report.Reason, message.New("terminal.removed"))
 		}
 	}
 	return nil
@@ -97,97 +89,27 @@ func (t *terminals) putBackAll(ctx context.Context, e *fsm.Experiment, report *f
 
 func declined(why message.Message) error { return (&message.Error{Message: why}).Because(errDeclined) }
 
-// deliver puts files into the directory of a tree, if they still follow from its data and from the
-// submitter's code. Otherwise an old run would bring back the cache that she has just deleted.
-func (t *terminals) deliver(ctx context.Context, e *fsm.Experiment, tree *fsm.Tree, d *delivery, files []runfiles.WrittenFile) error {
-	id, err := trees.ParseID(tree.ID)
-	if err != nil {
-		return err
-	}
-	unlock, err := t.lineages.lock(ctx, lineageOf(headerOf(tree)))
-	if err != nil {
-		return err
-	}
-	defer unlock()
-	if _, known := t.cache.Info(id); !known {
-		if _, err := t.sync.FetchManifest(ctx, t.request(id)); err != nil {
+// deliver puts the files of w into their directory.
+func (b *basis) deliver(ctx context.Context, w fsm.Written, files []runfiles.WrittenFile, report *fsm.ReportPutBack) error {
+	d := &delivery{source: b.opts.Runs, owner: b.owner, dir: w.Destination(b.view().Spec(b.experiment)), experiment: b.experiment.ID, intact: b.intact}
+	if w.Tree == "" {
+		if err := b.compareOwn(d.dir, files); err != nil {
 			return err
 		}
-	}
-	written := map[string]bool{}
-	for _, f := range files {
-		written[f.Name] = true
-	}
-	directories := map[string]bool{}
-	edited := ""
-	d.replaceable = map[string]bool{}
-	err = t.cache.Compare(ctx, id, d.dir, func(name string, isDir, isIntact bool) {
-		switch {
-		case written[name] && !isDir:
-			d.replaceable[name] = isIntact
-		case isIntact && isDir:
-			directories[name] = true
-		case !isIntact && !localdata.IsVolatile(name):
-			edited = cmp.Or(edited, name)
+		// The directory itself may be new.
+		for i := range files {
+			files[i].Name = path.Join(path.Base(d.dir), files[i].Name)
 		}
-	})
-	if err != nil {
-		return err
+		d.dir = path.Dir(d.dir)
 	}
-	if edited != "" {
-		return declined(message.New("terminal.data_changed", "path", path.Join(d.dir, edited)))
+	// The transfer may take long, so the sources are compared after it too.
+	err := d.put(ctx, d.unitsOf(files), func() error { return b.checkSources(ctx) })
+	report.Changed = report.Changed || d.changed
+	if d.left != "" {
+		report.Reason = cmp.Or(report.Reason, message.New("terminal.data_changed", "path", d.left))
 	}
-	// The sources are compared after the transfer too, which may take long.
-	checkSources := func() error { return t.checkSources(ctx, e, d.owner) }
-	if err := checkSources(); err != nil {
-		return err
+	if w.Removed {
+		report.Reason = cmp.Or(report.Reason, message.New("terminal.removed"))
 	}
-	return d.put(ctx, unitsOf(files, directories), checkSources)
-}
-
-// maxSourceList limits what is read of runs.SourcesFile.
-const maxSourceList = 64 << 20
-
-// checkSources returns an error unless the submitter's scripts and configs equal those that a run
-// may have loaded. Only of Python modules is it known which those are.
-func (t *terminals) checkSources(ctx context.Context, e *fsm.Experiment, owner *account.Account) error {
-	v := t.view()
-	digest := v.Spec(e).Code
-	if digest == "" {
-		return nil
-	}
-	code, err := t.opts.Snapshot(ctx, digest)
-	if err != nil {
-		return err
-	}
-	loaded := map[string]bool{}
-	if file, err := t.opts.Runs.Open(ctx, runs.Of(v.Attempt(e.Token)), runs.SourcesFile); err == nil {
-		defer file.Close()
-		text, err := io.ReadAll(io.LimitReader(file, maxSourceList))
-		if err != nil {
-			return err
-		}
-		for name := range strings.Lines(string(text)) {
-			loaded[strings.TrimSuffix(name, "\n")] = true
-		}
-	} else if !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	origin := pathref.ReadOrigin(code.Files, func(f api.CodeFile) (string, string) { return f.Path, f.Link })
-	if len(origin.Roots) == 0 {
-		return nil // cvlab has made the snapshot, of a kit's checkout
-	}
-	return owner.Try(func() error {
-		for _, f := range code.Files {
-			isSource := cmdline.IsScript(f.Path) || cmdline.IsConfig(f.Path) || path.Ext(f.Path) == ".json" || path.Base(f.Path) == ".env"
-			isUnused := path.Ext(f.Path) == ".ipynb" || (path.Ext(f.Path) == ".py" && len(loaded) > 0 && !loaded[f.Path])
-			if f.Link != "" || !isSource || isUnused || strings.HasPrefix(f.Path, api.CodeOwnFiles) {
-				continue
-			}
-			if sum, _, err := fsutil.SHA256(filepath.Join(origin.Roots[0], f.Path)); err != nil || sum != f.SHA256 {
-				return declined(message.New("terminal.source_changed", "path", f.Path))
-			}
-		}
-		return nil
-	})
+	return err
 }

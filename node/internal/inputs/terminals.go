@@ -131,17 +131,11 @@ func (t *terminals) scanDirectories(ctx context.Context, v fsm.View, batches []*
 		return t.reportScan(ctx, batches, fsm.ReportScan{Seen: v.Index(), Problem: plain(err)})
 	}
 	// Until the report is committed, the disk is ahead of the state.
-	locked := map[string]trees.Header{}
-	for _, d := range directories {
-		_, locked[d.Path] = treeOf(user, d)
+	unlock, err := t.lockDirectories(ctx, user, &batches[0].Spec)
+	if err != nil {
+		return err
 	}
-	for _, name := range slices.Sorted(maps.Keys(locked)) {
-		unlock, err := t.lineages.lock(ctx, lineageOf(locked[name]))
-		if err != nil {
-			return err
-		}
-		defer unlock()
-	}
+	defer unlock()
 	report := fsm.ReportScan{Seen: v.Index()}
 	before := t.firstStart(batches[len(batches)-1])
 	for _, d := range directories {
@@ -158,6 +152,32 @@ func (t *terminals) scanDirectories(ctx context.Context, v fsm.View, batches []*
 	return t.reportScan(ctx, batches, report)
 }
 
+// lockDirectories keeps scans and deliveries out of the unregistered data of a spec.
+func (t *terminals) lockDirectories(ctx context.Context, user string, s *fsm.Spec) (unlock func(), _ error) {
+	paths := map[string]bool{}
+	for _, d := range s.Directories() {
+		paths[d.Path] = true
+	}
+	for _, own := range s.OwnData() {
+		paths[own.Path] = true
+	}
+	var held []func()
+	unlock = func() {
+		for _, release := range held {
+			release()
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(paths)) {
+		release, err := t.lineages.lock(ctx, lineage{user, name, trees.Dataset})
+		if err != nil {
+			unlock()
+			return nil, err
+		}
+		held = append(held, release)
+	}
+	return unlock, nil
+}
+
 func (t *terminals) reportScan(ctx context.Context, batches []*fsm.Batch, report fsm.ReportScan) error {
 	for _, b := range batches {
 		report.Batch = b.ID
@@ -171,6 +191,7 @@ func (t *terminals) reportScan(ctx context.Context, batches []*fsm.Batch, report
 // treeOf returns the root and the header of a directory's trees.
 func treeOf(user string, d fsm.Directory) (string, trees.Header) {
 	h := trees.Header{Owner: user, Kind: trees.Dataset, Lineage: d.Path, Include: d.Only}
+	h.Exclude = slices.AppendSeq(slices.Clone(d.Except), maps.Keys(d.Links))
 	if !d.File {
 		return d.Path, h
 	}

@@ -13,15 +13,16 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/lib/places"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/runaccess"
 )
 
-// WrittenFile is a file or link that an attempt has written into a layer.
+// WrittenFile is a file or link that an attempt has written into its data.
 type WrittenFile struct {
 	runs.File
-	// Name is its path in the layer.
+	// Name is its path there.
 	Name string
 	Mode fs.FileMode
 	// Link is the target of a symbolic link, or "".
@@ -29,7 +30,7 @@ type WrittenFile struct {
 	run  runs.Ref
 }
 
-// ListWritten returns the files of a layer. The error wraps runs.ErrLost if some are gone for good,
+// ListWritten returns the files that w counts. The error wraps runs.ErrLost if some are gone for good,
 // or were too many to keep.
 func ListWritten(ctx context.Context, source runaccess.Source, a *fsm.Attempt, w fsm.Written) (found []WrittenFile, _ error) {
 	for page, err := range runaccess.ListRanks(ctx, source, a, 1000) {
@@ -37,7 +38,8 @@ func ListWritten(ctx context.Context, source runaccess.Source, a *fsm.Attempt, w
 			return nil, err
 		}
 		add := func(f runs.File, link string) {
-			if name, ok := strings.CutPrefix(f.Path, runs.EscapePath(w.Kept)+"/"); ok && !f.Input {
+			name, ok := strings.CutPrefix(f.Path, runs.EscapePath(w.Kept)+"/")
+			if ok && !f.Input && (w.Tree != "" || !places.IsCode(name)) {
 				found = append(found, WrittenFile{f, runs.UnescapePath(name), page.Modes[f.Path], link, runs.OfRank(a, page.Rank)})
 			}
 		}
@@ -68,7 +70,7 @@ func (f WrittenFile) CopyTo(ctx context.Context, source runaccess.Source, to io.
 }
 
 // BringWritten implements worker.Earlier.
-func (j Inputs) BringWritten(ctx context.Context, user string, of *fsm.Attempt, w fsm.Written, root *os.Root, dir string) error {
+func (j Inputs) BringWritten(ctx context.Context, user string, of *fsm.Attempt, w fsm.Written, root *os.Root, dir string, wanted func(string) bool) error {
 	earlier := earlierFiles{j.Gate.ForJob(user)}
 	files, err := ListWritten(ctx, earlier.runs, of, w)
 	if err != nil {
@@ -76,6 +78,9 @@ func (j Inputs) BringWritten(ctx context.Context, user string, of *fsm.Attempt, 
 	}
 	for _, f := range files {
 		name := path.Join(dir, f.Name)
+		if !wanted(name) {
+			continue
+		}
 		if f.Link != "" {
 			err = errors.Join(root.MkdirAll(path.Dir(name), 0o755), root.RemoveAll(name), root.Symlink(f.Link, name), dateLink(root, name))
 		} else if err = earlier.copy(ctx, f.run, f.Path, root, name); err == nil && f.Mode&0o100 != 0 {

@@ -90,13 +90,17 @@ func (f *finder) unprovided(d directory) []fsm.Directory {
 	follows := f.canFollow(d.local)
 	whole := slices.Contains(d.below, "")
 	hasDataset := other != nil || (dataset == nil && f.leadsToDataset(d.local))
-	isMixed := hasDataset || (follows && f.hasPartInPlace(d.local))
+	hasLocalData := slices.ContainsFunc(f.Spec.LocalData, func(dir string) bool { return subpath.Within(dir, ship.OnMachines(d.local)) })
+	_, isLinked := f.reach(d.local)
+	isOwn := !isLinked && f.isOwn(d.local)
 	restrictsByEntry := !follows && d.isData && !whole
 	switch {
-	case isMixed || partly || restrictsByEntry:
-		return f.unprovidedEntries(d, isMixed)
+	case follows && !hasLocalData && ((hasDataset && !partly) || isOwn):
+		return f.around(d, isOwn)
+	case hasDataset || partly || restrictsByEntry || (follows && hasLocalData):
+		return f.unprovidedEntries(d, hasDataset || hasLocalData)
 	case follows && (d.mayBeEmpty || localdata.Holds(d.local)):
-		return withTargets(fsm.Directory{Path: d.local, Only: d.only()})
+		return f.withTargets(fsm.Directory{Path: d.local, Only: d.only()})
 	case len(d.below) > 0 && localdata.Holds(d.local):
 		return []fsm.Directory{{Path: d.local}}
 	}
@@ -129,32 +133,78 @@ func (d directory) only() (entries []string) {
 	return entries
 }
 
-// withTargets returns a directory with the targets of its entries that link out of it, since a copy
-// has only the links.
-func withTargets(d fsm.Directory) []fsm.Directory {
-	all := []fsm.Directory{d}
+// around adds the datasets in a directory that has some or is partly shipped, and returns the rest of
+// it. That must follow as a whole, or a cache beside the datasets would stay on one machine.
+func (f *finder) around(d directory, isOwn bool) []fsm.Directory {
+	rest := f.unprovidedEntries(d, true)
+	isInPlace := func(x fsm.Directory) bool { dataset, _ := f.datasetOf(x.Path); return dataset != nil }
+	isOtherData := func(name string) bool {
+		in := spec.Overlapping(f.inputs, path.Join(d.reached, name))
+		return in == nil || !subpath.Within(path.Join(d.reached, name), in.Path)
+	}
+	mayGetMore := slices.ContainsFunc(slices.Concat(d.below, d.written), isOtherData) && (d.mayBeEmpty || exists(d.local, ""))
+	// A run's own directory needs no copy while it has nothing else, unless a predecessor fills it.
+	if slices.ContainsFunc(rest, isInPlace) || (len(rest) == 0 && (!mayGetMore || (isOwn && !f.Waits))) {
+		return rest
+	}
+	found := fsm.Directory{Path: d.local, Only: d.only()}
+	if len(f.requestedBelow(d)) > 0 {
+		found.Only = slices.Collect(maps.Keys(f.entriesOf(d)))
+	}
+	for _, e := range localdata.Entries(d.local) {
+		if e.Type().IsRegular() && f.isArchive(d, e.Name()) {
+			found.Except = append(found.Except, e.Name())
+		}
+	}
+	// The run has a shipped link to these.
+	dir, _ := f.reach(d.local)
+	rest = slices.DeleteFunc(rest, func(x fsm.Directory) bool { at, _ := f.reach(x.Path); return subpath.Within(at, dir) })
+	return append(f.withTargets(found), rest...)
+}
+
+// reach is ship.Snapshot.Reach, also without code.
+func (f *finder) reach(local string) (string, bool) {
+	if f.Code == nil {
+		return local, true
+	}
+	return f.Code.Reach(local)
+}
+
+// isArchive reports whether an entry that the program does not name is the archive that a dataset
+// beside it came from.
+func (f *finder) isArchive(d directory, name string) bool {
+	stem, ext, _ := strings.Cut(name, ".")
+	return slices.Contains([]string{"zip", "tar", "tgz", "tar.gz"}, ext) && spec.Overlapping(f.inputs, path.Join(d.reached, stem)) != nil &&
+		len(references(f.allSources(), name)) == 0
+}
+
+// withTargets returns a directory with the targets of its entries that link to other directories,
+// since lists of absolute paths may name those. A copy has the content of all other links.
+func (f *finder) withTargets(d fsm.Directory) []fsm.Directory {
+	var targets []fsm.Directory
 	for _, e := range localdata.Entries(d.Path) {
+		name := filepath.Join(d.Path, e.Name())
 		if e.Type() != os.ModeSymlink || (len(d.Only) > 0 && !slices.Contains(d.Only, e.Name())) {
 			continue
 		}
-		target, _ := os.Readlink(filepath.Join(d.Path, e.Name())) // it was just listed
-		if !filepath.IsAbs(target) {
-			target = filepath.Join(d.Path, target)
-		}
-		if isData := isFile(target) || localdata.Holds(target); isData && !isSoftware(target) && !subpath.Within(d.Path, target) {
-			all = append(all, fsm.Directory{Path: filepath.Clean(target), File: isFile(target)})
+		target := ship.Resolve(name)
+		dataset, _ := f.datasetOf(name)
+		isOutside := !subpath.Within(d.Path, target) && !subpath.Within(target, ship.Resolve(d.Path))
+		switch {
+		case f.shipped[name] != "":
+			d.Except = append(d.Except, e.Name())
+		case dataset != nil || !isOutside || isSoftware(target) || !localdata.Holds(target):
+		case localdata.Shared(target):
+			targets = append(targets, fsm.Directory{Path: target})
+		case !isFile(target) && len(d.Links) < maxListed && !f.leadsToDataset(target):
+			targets = append(targets, fsm.Directory{Path: target})
+			if d.Links == nil {
+				d.Links = map[string]string{}
+			}
+			d.Links[e.Name()] = target
 		}
 	}
-	return all
-}
-
-// hasPartInPlace reports whether a directory contains local data or an entry on a file server.
-func (f *finder) hasPartInPlace(local string) bool {
-	isInside := func(dir string) bool { return subpath.Within(dir, ship.OnMachines(local)) }
-	linksToServer := func(e os.DirEntry) bool {
-		return e.Type() == os.ModeSymlink && localdata.Shared(filepath.Join(local, e.Name()))
-	}
-	return slices.ContainsFunc(f.Spec.LocalData, isInside) || slices.ContainsFunc(localdata.Entries(local), linksToServer)
+	return append(targets, d)
 }
 
 // standsFor reports whether a dataset may replace a local directory in it. It must not divert the
@@ -227,35 +277,35 @@ func (f *finder) unprovidedEntries(d directory, isMixed bool) []fsm.Directory {
 		}
 		all = append(all, f.unprovided(entry)...)
 	}
-	// Beside datasets, a file is usually the archive that one came from.
-	if spec.Overlapping(f.inputs, d.reached) != nil {
-		all = slices.DeleteFunc(all, func(x fsm.Directory) bool {
-			return x.File && filepath.Dir(x.Path) == d.local && len(references(f.allSources(), filepath.Base(x.Path))) == 0
-		})
-	}
+	all = slices.DeleteFunc(all, func(x fsm.Directory) bool { return x.File && f.isArchive(d, filepath.Base(x.Path)) })
 	follows := f.canFollow(d.local)
 	if len(all) <= maxListed || (follows && isMixed) {
 		return all
 	}
 	if follows {
-		return withTargets(fsm.Directory{Path: d.local, Only: d.only()})
+		return f.withTargets(fsm.Directory{Path: d.local, Only: d.only()})
 	}
 	return []fsm.Directory{{Path: d.local}}
 }
 
-// settle merges nested paths. A directory that cannot be listed, or that contains something that is
-// provided in another way, restricts the run instead.
+// settle merges nested paths, and omits the datasets from copies. A directory that cannot be listed,
+// or that contains local data, restricts the run instead.
 func (f *finder) settle() {
 	slices.SortStableFunc(f.Directories, func(a, b fsm.Directory) int { return len(a.Path) - len(b.Path) })
 	provided := slices.Concat(f.Spec.LocalData, f.LocalData)
+	var datasets []string
 	for _, in := range f.inputs {
-		provided = append(provided, in.Path)
+		at := in.Path
+		if !path.IsAbs(at) && f.Code != nil {
+			at, _ = f.Code.Reach(filepath.Join(f.Code.Start(), at))
+		}
+		datasets = append(datasets, at)
 	}
 	var kept []fsm.Directory
 	for _, d := range f.Directories {
 		outer := slices.IndexFunc(kept, func(o fsm.Directory) bool { return subpath.Within(d.Path, o.Path) })
 		switch {
-		case slices.ContainsFunc(provided, func(dir string) bool { return subpath.Within(d.Path, dir) }):
+		case slices.ContainsFunc(slices.Concat(provided, datasets), func(dir string) bool { return subpath.Within(d.Path, dir) }):
 		case outer >= 0:
 			widen(&kept[outer], d)
 		case slices.ContainsFunc(provided, func(dir string) bool { return subpath.Within(dir, d.Path) }):
@@ -276,6 +326,16 @@ func (f *finder) settle() {
 		f.LocalData = append(f.LocalData, dir)
 	}
 	for i, d := range kept {
+		for _, dir := range datasets {
+			if name, ok := subpath.Rel(dir, d.Path); ok {
+				d.Except = append(d.Except, name)
+			}
+		}
+		kept[i].Except = slices.Compact(slices.Sorted(slices.Values(d.Except)))
+		maps.DeleteFunc(d.Links, func(name, target string) bool {
+			isCopied := slices.ContainsFunc(kept, func(o fsm.Directory) bool { return o.Path == target && len(o.Only) == 0 })
+			return !isCopied || slices.ContainsFunc(d.Except, func(x string) bool { return subpath.Within(x, name) })
+		})
 		kept[i].Only = slices.Compact(slices.Sorted(slices.Values(d.Only)))
 		if len(kept[i].Only) > maxDirectories {
 			kept[i].Only = nil

@@ -17,7 +17,7 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// describe lists the inputs that were found: +shipped, data[only], file!, local? and -left.
+// describe lists the inputs that were found: +shipped, data[only]~omitted, file!, local? and -left.
 func describe(found Result, code *ship.Snapshot, home string) string {
 	var all []string
 	for _, name := range slices.Sorted(slices.Values(code.Named)) {
@@ -34,6 +34,9 @@ func describe(found Result, code *ship.Snapshot, home string) string {
 			all = append(all, fmt.Sprint(d.Path, d.Only))
 		default:
 			all = append(all, d.Path)
+		}
+		for _, name := range slices.AppendSeq(d.Except, maps.Keys(d.Links)) {
+			all[len(all)-1] += "~" + name
 		}
 	}
 	for _, dir := range found.LocalData {
@@ -59,6 +62,7 @@ func TestWhatFollowsFromAMachine(t *testing.T) {
 		files, ignored, script, args, registered, large string
 		texts                                           texts
 		want, linked                                    string
+		waits                                           bool
 	}{
 		"named by the script": {
 			files: "p/pretrained/backbone.pth p/pretrained/other.pth p/.env p/local.yaml p/notes.txt", ignored: "pretrained/ .env local.yaml notes.txt",
@@ -100,9 +104,15 @@ func TestWhatFollowsFromAMachine(t *testing.T) {
 		"missing, not ignored":   {ignored: "nothing", script: `CIFAR10("./data")`},
 		"missing beside":         {script: `"../datasets/coco"`, want: "@/datasets[coco]"},
 		"placeholders":           {files: "p/data/README.md p/data/raw/.gitkeep", ignored: "data/* !data/README.md", script: `"data"`, want: "@/p/data", linked: "data"},
-		"beside shipped data":    {files: pets + "p/data/labels.csv", ignored: "data/* !data/labels.csv", script: "'data/pets', 1, 'data/labels.csv', 2, 'data/absent'\nmakedirs('data/new')", want: "@/p/data/pets", linked: "data/pets"},
-		"beside a dataset":       {files: pets, registered: "p/data/pets", script: `"data"`, want: "pets=data/pets @/p/data/junk"},
-		"link in data":           {files: "disk/coco/a p/data/coco>@/disk/coco", script: `"data/coco"`, want: "@/disk/coco @/p/data[coco]"},
+		"beside shipped data":    {files: pets + "p/data/labels.csv", ignored: "data/* !data/labels.csv", script: "'data/pets', 1, 'data/labels.csv', 2, 'data/absent'\nmakedirs('data/new')", want: "@/p/data[absent labels.csv new pets]", linked: "data/pets"},
+		"beside a dataset":       {files: pets, registered: "p/data/pets", script: `"data"`, want: "pets=data/pets @/p/data~pets"},
+		"only a dataset":         {files: pets, registered: "p/data/pets", script: `"data/pets"`, want: "pets=data/pets"},
+		"a cache beside it":      {files: pets, registered: "p/data/pets", script: `"data/pets", 1, "data/new"`, want: "pets=data/pets @/p/data[new pets]~pets"},
+		"its archive":            {files: pets + "p/data/pets.zip p/data/b.zip", registered: "p/data/pets", script: `"data"`, want: "pets=data/pets @/p/data~pets~pets.zip"},
+		"absolute parent":        {files: "disk/coco/a", registered: "disk/coco", args: "--root @/disk", want: "coco=@/disk/coco @/disk~coco"},
+		"only shipped data":      {files: "p/data/labels.csv", ignored: "*.bin", script: `"data"`},
+		"nanoGPT, after prepare": {files: "p/data/chars/prepare.py", ignored: "*.bin", script: `join("data", dataset)`, waits: true, want: "@/p/data"},
+		"link in data":           {files: "disk/coco/a p/data/coco>@/disk/coco", script: `"data/coco"`, want: "@/disk/coco @/p/data[coco]~coco"},
 		"shipped link":           {files: "disk/coco/a p/data>@/disk", ignored: "nothing", script: `"data/coco"`, want: "@/disk[coco]"},
 		"nested":                 {files: pets, script: `"data/pets"`, args: "@/p/data/junk/a", want: "@/p/data[junk pets]"},
 		"dataset that is wrong":  {files: pets, registered: "p/data/pets", args: "data/pets --out data/pets/cache", want: "@/p/data/pets?"},
@@ -123,6 +133,7 @@ func TestWhatFollowsFromAMachine(t *testing.T) {
 			}
 			maps.Copy(p.texts, c.texts)
 			p.OnMachine = true
+			p.Waits = c.waits
 			found, code := p.find(t, home)
 			if got := describe(found, code, home); got != c.want {
 				t.Errorf("got %q, want %q", got, c.want)

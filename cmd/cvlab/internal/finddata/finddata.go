@@ -38,6 +38,8 @@ type Submission struct {
 	Kept []fsm.Input
 	// OnMachine is set if this computer is part of the cluster, so that its data can follow a run.
 	OnMachine bool
+	// Waits is set if it starts after other runs.
+	Waits bool
 	// Ask asks whether a path is an input or an old output. It may be nil.
 	Ask func(local string) (isInput, answered bool)
 }
@@ -54,6 +56,7 @@ type Result struct {
 	// Directories follow the run, and LocalData restricts it.
 	Directories []fsm.Directory
 	LocalData   []string
+	Own         []fsm.OwnData
 	Left        []fsm.LeftBehind
 	// Missed names those of Left that the run may need.
 	Missed []string
@@ -88,8 +91,11 @@ func Find(ctx context.Context, s Submission, registered []Dataset) Result {
 	var places []ship.Place
 	if s.Code != nil {
 		f.ignoredFiles(ctx)
-		f.linkMissingData(ctx)
+		missing := f.linkMissingData(ctx)
 		places = s.Code.Places()
+		if s.OnMachine && !slices.Contains(s.Spec.LocalData, spec.NoLocalData) {
+			places = f.noteOwn(places, missing)
+		}
 		f.shipped = s.Code.Shipped()
 		f.origin = ship.OriginOf(s.Code.CodeSnapshot)
 	}
@@ -203,30 +209,6 @@ func (f *finder) allSources() []ship.Source {
 		f.sources = f.Sources()
 	}
 	return f.sources
-}
-
-var directoryTest = lazy(`\b(exists|isdir|is_dir|os\.mkdir)\(| -[de] |mkdir [^-]`)
-
-// linkMissingData links the referenced data directories that Git would ignore if they existed,
-// since runs write their downloads and caches there.
-func (f *finder) linkMissingData(ctx context.Context) {
-	if !f.OnMachine {
-		return
-	}
-	for _, name := range []string{"data", "dataset", "datasets"} {
-		dir := filepath.Join(f.Code.Start(), name)
-		if _, err := os.Lstat(dir); err == nil || f.Code.Has(dir) || !f.program.leadsTo(name) {
-			continue
-		}
-		// The link needs the directory, which a program may take for a finished download.
-		mayTestForIt := func(s ship.Source) bool {
-			isNamed := slices.ContainsFunc(references([]ship.Source{s}, name), func(r reference) bool { return r.below == "" })
-			return isNamed && directoryTest().MatchString(s.Text) && !strings.Contains(s.Text, "download=")
-		}
-		if len(references(f.allSources(), name)) > 0 && !slices.ContainsFunc(f.allSources(), mayTestForIt) && f.Code.Ignores(ctx, dir) {
-			f.Code.Link(dir)
-		}
-	}
 }
 
 // place examines a directory or file that runs reach by a relative path.

@@ -155,6 +155,25 @@ func (s *Snapshot) Places() []Place {
 	return places
 }
 
+// DataDirectories returns the absolute paths of the outermost data directories that are shipped or
+// linked.
+func (s *Snapshot) DataDirectories() []string {
+	found := map[string]bool{}
+	for _, f := range s.Files {
+		name := strings.TrimPrefix(f.Path, codepath.InsideDir+"/")
+		if beside, ok := strings.CutPrefix(name, codepath.BesideDir+"/"); ok {
+			name = "../" + beside
+		}
+		if f.Link != "" {
+			name += "/." // the link may be such a directory
+		}
+		if dir := s.dataAbove(name); dir != "" && !strings.HasPrefix(dir, api.CodeOwnFiles) {
+			found[s.local(dir)] = true
+		}
+	}
+	return slices.Sorted(maps.Keys(found))
+}
+
 // Shipped returns the absolute paths of the files that runs get a copy of, and of the directories
 // above them. The value of a symlink that leads out of the tree is its target, and "" otherwise.
 func (s *Snapshot) Shipped() map[string]string {

@@ -32,6 +32,7 @@ func (p *Preparer) hooks(resumer *resume.Hook) []hook.Hook {
 		&likeHook{Preparer: p},
 		&code.EarlierHook{Node: p.Node, Source: p.cfg.Earlier, Code: p.cfg.Code},
 		predecessors,
+		datasets.OwnHook{Node: p.Node},
 		resumer,
 		&datasets.Hook{Node: p.Node, Code: p.code, Layers: p.layers},
 		p.script,

@@ -58,6 +58,9 @@ func repeatInputs(v fsm.View, user string, s *fsm.Spec, e *fsm.Experiment, q spe
 		return nil, err
 	}
 	s.Places = old.Places
+	if s.BuildsOn = nil; len(s.Parents()) == 0 {
+		s.BuildsOn = buildsOn(v, old)
+	}
 	for _, dir := range s.LocalData { // it may have been registered since
 		d := v.DatasetAt(user, dir)
 		if d != nil && d.Owner == user && !slices.Contains(q.LocalData, dir) && !writesTo(s, dir) {

@@ -2,10 +2,12 @@ package submit
 
 import (
 	"io/fs"
+	"maps"
 	"path"
 	"slices"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/codepath"
 	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
@@ -23,13 +25,14 @@ func resolveTerminal(v fsm.View, s *fsm.Spec) error {
 	}
 	t := *s.Terminal
 	s.Terminal = &t
-	if !validDirectories(t.Directories) {
+	if !validDirectories(t.Directories) || !validOwn(t.Own) {
 		return pick.Unusable(message.New("terminal.invalid"))
 	}
 	n := v.FindNode(t.Node)
 	isMember := t.Node != "" && n != nil && !n.Removed
 	if isMember && v.Version() >= fsm.Version20 {
 		t.Node = n.ID
+		t.Directories = withArriving(v, &t)
 		return nil
 	}
 	for _, d := range t.Directories {
@@ -37,22 +40,50 @@ func resolveTerminal(v fsm.View, s *fsm.Spec) error {
 	}
 	t.Node = ""
 	t.Directories = nil
+	t.Own = nil
 	if v.Version() < fsm.Version20 {
 		s.Terminal = nil
 	}
 	return nil
 }
 
+// withArriving returns the directories of a terminal, and those of its own data into which files are
+// being put back. The submission could not find these yet.
+func withArriving(v fsm.View, t *fsm.Terminal) []fsm.Directory {
+	all := slices.Clip(t.Directories)
+	for _, own := range t.Own {
+		arrives := func(id uint64) bool {
+			other := v.Spec(v.Experiment(id)).Terminal
+			return other != nil && other.Node == t.Node && slices.Contains(other.Own, own)
+		}
+		if !t.Overlaps(own.Path) && slices.ContainsFunc(v.PutBacks(), arrives) {
+			all = append(all, fsm.Directory{Path: own.Path})
+		}
+	}
+	return all
+}
+
+func isRelative(name string) bool { return fs.ValidPath(name) && name != "." }
+
+func isAbsolute(name string) bool { return path.IsAbs(name) && isRelative(name[1:]) }
+
 func validDirectories(all []fsm.Directory) bool {
 	for i, d := range all {
-		isClean := path.IsAbs(d.Path) && fs.ValidPath(d.Path[1:]) && d.Path[1:] != "."
 		overlaps := func(o fsm.Directory) bool { return subpath.Within(d.Path, o.Path) || subpath.Within(o.Path, d.Path) }
-		isMalformed := func(name string) bool { return !fs.ValidPath(name) || name == "." }
-		if i == maxDirectories || !isClean || slices.ContainsFunc(all[:i], overlaps) || slices.ContainsFunc(d.Only, isMalformed) {
+		entries := slices.AppendSeq(slices.Concat(d.Only, d.Except), maps.Keys(d.Links))
+		isMalformed := !isAbsolute(d.Path) || slices.ContainsFunc(entries, func(name string) bool { return !isRelative(name) })
+		if i == maxDirectories || isMalformed || slices.ContainsFunc(all[:i], overlaps) {
 			return false
 		}
 	}
 	return true
+}
+
+func validOwn(all []fsm.OwnData) bool {
+	isMalformed := func(own fsm.OwnData) bool {
+		return !isAbsolute(own.Path) || !isRelative(own.At) || !codepath.IsDataName(path.Base(own.At))
+	}
+	return len(all) <= maxDirectories && !slices.ContainsFunc(all, isMalformed)
 }
 
 // inheritedTerminal returns the Terminal of s, which repeats e for a user.
@@ -72,5 +103,18 @@ func inheritedTerminal(v fsm.View, user string, e *fsm.Experiment, s *fsm.Spec) 
 		isDataset := func(in fsm.Input) bool { return in.Kind == fsm.TreeDataset && covers(in.Path) }
 		return slices.Contains(s.LocalData, spec.NoLocalData) || slices.ContainsFunc(s.LocalData, covers) || slices.ContainsFunc(s.Inputs, isDataset)
 	})
+	if slices.Contains(s.LocalData, spec.NoLocalData) {
+		t.Own = nil
+	}
 	return &t
+}
+
+// buildsOn returns the Spec.BuildsOn of a rerun of old.
+func buildsOn(v fsm.View, old *fsm.Spec) (ids []uint64) {
+	for _, e := range v.Predecessors(old) {
+		if a := v.Attempt(e.Token); a != nil && len(a.Written) > 0 {
+			ids = append(ids, e.ID)
+		}
+	}
+	return slices.Concat(old.BuildsOn, ids)
 }

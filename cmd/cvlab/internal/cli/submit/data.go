@@ -80,6 +80,7 @@ func (d *dataSearch) directories() (dirs []string) {
 // search examines the submission, and adds the files that it names to its code, which may be nil.
 func (d *dataSearch) search(ctx context.Context, code *ship.Snapshot, h submittedCommand) {
 	s := finddata.Submission{Spec: d.spec, Code: code, Getenv: os.Getenv, Kept: d.kept, OnMachine: d.node != ""}
+	s.Waits = len(d.spec.Parents())+len(d.request.After)+len(d.request.AfterAny)+len(d.request.AfterFailure) > 0
 	s.Ask = func(local string) (bool, bool) { return d.ask(ctx, local) }
 	for _, file := range h.scripts() {
 		s.Named = append(s.Named, ship.Source{Name: file, Text: head(file, maxScript)})
@@ -153,6 +154,7 @@ func (d *dataSearch) complete(p *report, r *api.AddRequest) {
 	t := *cmp.Or(r.Terminal, &fsm.Terminal{})
 	t.Node = d.node
 	t.Directories = d.found.Directories
+	t.Own = d.found.Own
 	t.Shipped = d.shipped[:min(len(d.shipped), maxShipped)]
 	t.Left = slices.Concat(t.Left, d.found.Left)
 	r.Terminal = &t

@@ -72,7 +72,7 @@ func complete(dir string, reach reach) error {
 			err = linkBeside(filepath.Join(filepath.Dir(dir), beside), f.Link, reach)
 		case isInside && path.IsAbs(f.Link):
 			var to string
-			if to, err = reach(f.Link); err == nil {
+			if to, err = reach(f.Link); err == nil && to != "" {
 				err = linkIn(root, inside, to)
 			}
 		case f.Link != "" && codepath.LeadsOut(f.Path, f.Link):
@@ -116,7 +116,7 @@ func linkIn(root *os.Root, name, to string) error {
 // entry is left in place.
 func linkBeside(at, to string, reach reach) error {
 	to, err := reach(to)
-	if err != nil {
+	if err != nil || to == "" {
 		return err
 	}
 	if err := os.Symlink(to, at); err != nil && !errors.Is(err, fs.ErrExist) {
@@ -125,12 +125,12 @@ func linkBeside(at, to string, reach reach) error {
 	return nil
 }
 
-// reach maps a symlink's target to its location on this machine.
+// reach maps a symlink's target to its location on this machine, or to "" if there is to be no link.
 type reach func(to string) (string, error)
 
-// reachFor returns the reach of a run. A data directory that is not the submitter's is replaced by
-// one that only the account's runs with the same code share, since other code could find a stale
-// cache there.
+// reachFor returns the reach of a run. It does not use another machine's data directory in place of
+// the submitter's. A laptop has none that files could be put back into, so its runs get one that
+// they share only with the same code, since other code could find a stale cache there.
 func (c *Hook) reachFor(o hook.Request, res *hook.Result) reach {
 	as := o.Job.Account
 	terminal := o.Spec.Terminal
@@ -145,6 +145,9 @@ func (c *Hook) reachFor(o hook.Request, res *hook.Result) reach {
 			return to, nil
 		}
 		res.Set(hook.DownloadsVariable, c.Dirs.DownloadsFor(as))
+		if slices.ContainsFunc(o.Spec.OwnData(), func(own fsm.OwnData) bool { return own.Path == to }) {
+			return "", nil
+		}
 		sum := sha256.Sum256([]byte(to + o.Spec.Code))
 		return c.Dirs.DataFor(as, filepath.Join(c.Dirs.DataDir(), path.Base(to)+"-"+hex.EncodeToString(sum[:4])))
 	}

@@ -24,8 +24,9 @@ type Earlier interface {
 	// the attempt wrote nothing at path. Files are copied with the read access of user; the error
 	// wraps runaccess.ErrDenied if user may not read them at all.
 	Bring(ctx context.Context, user string, of *fsm.Attempt, path string, root *os.Root, name string) error
-	// BringWritten is like Bring for all files that an attempt has written into a layer.
-	BringWritten(ctx context.Context, user string, of *fsm.Attempt, w fsm.Written, root *os.Root, name string) error
+	// BringWritten is like Bring for the files that an attempt has written into its data. wanted
+	// selects them by their paths under root.
+	BringWritten(ctx context.Context, user string, of *fsm.Attempt, w fsm.Written, root *os.Root, name string, wanted func(string) bool) error
 	// BringCode writes another user's shipped code under root, with the read access of user.
 	BringCode(ctx context.Context, user, digest string, root *os.Root) error
 }

@@ -4,21 +4,73 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/executor/lib/places"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 )
 
 // The functions in this file provide the unregistered data of the submitting machine.
 
+// provideDirectories provides the directories or their copies. It comes first, because datasets may
+// be mounted in them.
+func (v *provision) provideDirectories(ctx context.Context) error {
+	if v.o.Experiment.Copies == nil {
+		return v.useInPlace()
+	}
+	for _, in := range v.o.Spec.Inputs {
+		if in.IsCopy() && v.o.Trees[in.Tree] != nil {
+			d, err := v.placeCopy(ctx, in)
+			if err != nil {
+				return err
+			}
+			v.copies = append(v.copies, d)
+		}
+	}
+	for _, dir := range v.o.Spec.Directories() {
+		for _, name := range slices.Sorted(maps.Keys(dir.Links)) {
+			at, _ := v.inCopy(filepath.Join(dir.Path, name))
+			for _, c := range v.copies {
+				if c.Path == dir.Links[name] {
+					v.Mounts = append(v.Mounts, c.mounts(c.root, at)...)
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// inCopy returns where the job sees a path of the submitting machine, if that is in a copy. This
+// machine's links below the copy's path do not count, since the copy hides them.
+func (v *provision) inCopy(name string) (string, bool) {
+	for _, c := range v.copies {
+		for _, dir := range []string{c.Path, c.anchor} {
+			if rest, ok := subpath.Rel(name, dir); ok && c.Sub == "" {
+				return filepath.Join(c.anchor, rest), true
+			}
+		}
+	}
+	return "", false
+}
+
+// seenAt is layout.RealPath for the job. It must be called with the job's permissions.
+func (v *provision) seenAt(name string) string {
+	if at, ok := v.inCopy(name); ok {
+		return at
+	}
+	return layout.RealPath(name)
+}
+
 // useInPlace prepares the directories themselves, for a run that has no copies of them.
 func (v *provision) useInPlace() error {
-	if v.o.Experiment.Copies != nil || len(v.o.Spec.Directories()) == 0 {
+	if len(v.o.Spec.Directories()) == 0 {
 		return nil
 	}
 	return v.o.Job.Account.Try(func() error {
@@ -34,7 +86,7 @@ func (v *provision) useInPlace() error {
 
 // placeCopy provides a copy at the path of its directory, over whatever this machine has there.
 // Without a layer, the run cannot start here: it could not write as it does in a terminal.
-func (v *provision) placeCopy(ctx context.Context, in fsm.Input, _ []*dataset) (_ *dataset, err error) {
+func (v *provision) placeCopy(ctx context.Context, in fsm.Input) (_ *dataset, err error) {
 	lease := v.o.Trees[in.Tree]
 	d := &dataset{Input: in, tree: &tree{lease: lease, root: lease.Dir}}
 	if d.layer, err = v.h.Layers.OverTree(ctx, v.o, in.Tree, lease); err != nil {

@@ -76,6 +76,8 @@ type provision struct {
 	hook.Result
 	h *Hook
 	o hook.Request
+	// copies are those of the submitter's directories.
+	copies []*dataset
 }
 
 // CheckLocalData verifies that this machine has the directories that a run uses in place. The
@@ -101,27 +103,22 @@ func (h *Hook) Prestart(ctx context.Context, o hook.Request) (hook.Result, error
 
 func (v *provision) provide(ctx context.Context) error {
 	o := v.o
+	if err := v.provideDirectories(ctx); err != nil {
+		return cmp.Or(context.Cause(ctx), err)
+	}
 	var all, relative []*dataset
 	for _, in := range o.Spec.Inputs {
-		if in.Kind != fsm.TreeDataset || o.Trees[in.Tree] == nil {
+		if in.Kind != fsm.TreeDataset || in.IsCopy() || o.Trees[in.Tree] == nil {
 			continue
 		}
-		open := v.open
-		if in.IsCopy() {
-			open = v.placeCopy
-		}
-		d, err := open(ctx, in, all)
+		d, err := v.open(ctx, in, all)
 		if err != nil {
 			return cmp.Or(context.Cause(ctx), err)
 		}
 		all = append(all, d)
 	}
 	v.Declare(places.Machine, o.Spec.LocalData...)
-	v.declare(all)
-	all = slices.DeleteFunc(all, func(d *dataset) bool { return d.IsCopy() })
-	if err := v.useInPlace(); err != nil {
-		return err
-	}
+	v.declare(slices.Concat(all, v.copies))
 	if len(all) == 0 {
 		return nil
 	}
@@ -156,6 +153,9 @@ func (v *provision) try(ctx context.Context, d *dataset, mounts []executor.Mount
 	if v.o.InContainer() { // only its runtime could tell more
 		return closedToRuntime(mounts[0].Source, mounts[0].Target)
 	}
+	if _, isInCopy := v.inCopy(mounts[0].Target); isInCopy { // the trial would get this machine's directory
+		return nil
+	}
 	if d.layer != nil { // it has had its trial, so only the target is in doubt
 		mounts = []executor.Mount{{Source: v.h.Dirs.EmptyDir(), Target: mounts[0].Target}}
 	}
@@ -185,24 +185,18 @@ func (v *provision) placeAbsolute(ctx context.Context, d *dataset) error {
 	target := d.Path
 	why := d.noMount
 	if !v.o.InContainer() {
-		if err := v.o.Job.Account.Try(func() error { target = layout.RealPath(d.Path); return nil }); err != nil {
+		if err := v.o.Job.Account.Try(func() error { target = v.seenAt(d.Path); return nil }); err != nil {
 			return err
 		}
 	}
 	if d.isAt(target) {
 		return nil
 	}
-	mounts := d.mounts(d.source, target)
 	if why == nil {
-		why = v.try(ctx, d, mounts)
+		why = v.try(ctx, d, d.mounts(d.source, target))
 	}
 	if why == nil {
-		if d.layer != nil && d.source != d.root && !d.layer.Linkless { // the search reads every directory
-			top := d.layer.Mounts[0].Layer
-			top.Relink = append(top.Relink, d.source[len(d.root)+1:])
-			top.Anchor = d.anchor
-		}
-		v.Mounts = append(v.Mounts, mounts...)
+		v.mount(d, target)
 		return nil
 	}
 	if ctx.Err() != nil {
@@ -223,6 +217,16 @@ func (v *provision) placeAbsolute(ctx context.Context, d *dataset) error {
 		return hook.NotHere(message.Err("input.cannot_mount", "dataset", d.Dataset, "path", d.Path, "error", why))
 	}
 	return nil
+}
+
+// mount mounts the part of a dataset that its input selects.
+func (v *provision) mount(d *dataset, target string) {
+	if d.layer != nil && d.source != d.root && !d.layer.Linkless { // the search reads every directory
+		top := d.layer.Mounts[0].Layer
+		top.Relink = append(top.Relink, d.source[len(d.root)+1:])
+		top.Anchor = d.anchor
+	}
+	v.Mounts = append(v.Mounts, d.mounts(d.source, target)...)
 }
 
 // isInPlace reports whether the job can read, at a dataset's path, the directory that it came from.

@@ -128,9 +128,10 @@ func (v *provision) originalPath(ctx context.Context, d *dataset) (target string
 	}
 	taken := true
 	_ = v.o.Job.Account.Try(func() error { // after an error the path counts as taken
-		target = layout.RealPath(d.original)
+		target = v.seenAt(d.original)
+		_, isInCopy := v.inCopy(target)
 		isSource := (d.lease.Original && target == d.root) || (localdata.Shared(target) && localdata.HasMark(target, d.mark))
-		taken = !isSource && hasFiles(target)
+		taken = !isSource && !isInCopy && hasFiles(target)
 		return nil
 	})
 	overlaps := func(dir string) bool {
@@ -158,7 +159,8 @@ func (v *provision) originalPath(ctx context.Context, d *dataset) (target string
 // mayCreateInContainer reports whether a runtime is certain to accept a mount target. It has no
 // trial, and cannot create one in a directory of the host that is closed to the user.
 func (v *provision) mayCreateInContainer(target string) bool {
-	return !strings.ContainsAny(target, ":,") && v.o.Job.Account.Try(func() error { return os.MkdirAll(target, 0o755) }) == nil
+	_, isInCopy := v.inCopy(target)
+	return !strings.ContainsAny(target, ":,") && (isInCopy || v.o.Job.Account.Try(func() error { return os.MkdirAll(target, 0o755) }) == nil)
 }
 
 // hasFiles reports whether a path holds anything but empty directories, such as old mount points.

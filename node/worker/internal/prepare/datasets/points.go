@@ -15,6 +15,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/executor/lib/places"
+	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
@@ -109,19 +110,28 @@ func (v *provision) attach(d *dataset, at, visible string) error {
 	return unlessExists(os.Mkdir(at, 0o755))
 }
 
-// placeBehind places datasets below a link to dir, which is a user's or a shared directory, and is
-// not written to. Unless dir has room for them, the link is pointed at a view of it.
+// placeBehind places datasets below a link to dir. The submitter's directory gets their mount points,
+// so that all else that the run writes there lies where she sees it. Any other directory is not
+// written to: unless it has room for them, the link is pointed at a view of it.
 func (v *provision) placeBehind(link, dir string, points []point) error {
-	there := func(pt point) string { return layout.RealPath(filepath.Join(dir, pt.below)) }
+	to, _ := os.Readlink(link) // it leads out of the run
+	if !filepath.IsAbs(to) {
+		to = dir
+	}
+	isSubmitters := v.o.Spec.Terminal.Overlaps(to) || slices.ContainsFunc(v.o.Spec.OwnData(), func(own fsm.OwnData) bool { return own.Path == to })
+	there := func(pt point) string { return v.seenAt(filepath.Join(to, pt.below)) }
 	present := func(pt point) bool { return pt.isAt(there(pt)) }
 	lacksRoom := func(pt point) bool {
+		_, isInCopy := v.inCopy(there(pt))
 		isClosed := v.o.InContainer() && closedToRuntime(there(pt)) != nil
-		return !present(pt) && (!pt.mounted() || !fsutil.IsDir(there(pt)) || isClosed)
+		hasPoint := pt.mounted() && fsutil.IsDir(there(pt))
+		mayGetPoint := isSubmitters && pt.noMount == nil
+		return !present(pt) && !isInCopy && (isClosed || (!hasPoint && (!mayGetPoint || os.MkdirAll(there(pt), 0o755) != nil)))
 	}
 	if !slices.ContainsFunc(points, lacksRoom) {
 		for _, pt := range points {
 			if !present(pt) {
-				v.Mounts = append(v.Mounts, pt.mounts(pt.source, there(pt))...)
+				v.mount(pt.dataset, there(pt))
 			}
 		}
 		return nil

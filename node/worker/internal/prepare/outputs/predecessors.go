@@ -13,8 +13,8 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/runs"
-	"github.com/deveronica/cvlab/executor/lib/places"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/code"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/datasets"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
@@ -35,24 +35,27 @@ func (*Predecessors) Name() string { return "predecessors" }
 
 // Populate implements hook.Populator.
 func (h *Predecessors) Populate(ctx context.Context, o hook.Request) (none hook.Result, _ error) {
-	list := datasets.Places(&o.Spec)
-	if len(list) == 0 {
-		return none, nil
-	}
 	v := h.Replica.View()
-	unreturned := v.Unreturned(&o.Spec)
-	for _, e := range v.Predecessors(&o.Spec) {
+	all := v.Predecessors(&o.Spec)
+	for _, id := range o.Spec.BuildsOn {
+		if e := v.Experiment(id); e != nil {
+			all = append(all, e)
+		}
+	}
+	for _, e := range all {
 		a := v.Attempt(e.Token)
-		if a == nil || !e.HasFiles() || v.For(o.Experiment.User).Hides(e.ID) {
+		if a == nil || v.For(o.Experiment.User).Hides(e.ID) {
 			continue
 		}
 		for _, w := range a.Written {
-			from := inputOf(v.Spec(e), w.Tree)
-			i := slices.IndexFunc(list, func(p places.Place) bool { return isSameData(inputOf(&o.Spec, p.Tree), from) })
-			if i < 0 || (from.IsCopy() && !slices.Contains(unreturned, e)) { // the directory has them
+			bring := h.wayOf(v, o, e, w)
+			if bring == nil {
 				continue
 			}
-			err := o.WhileWanted(ctx, h.Replica, func(ctx context.Context) error { return h.bring(ctx, o, a, w, list[i].Name) })
+			if !e.HasFiles() {
+				return none, message.Err("terminal.writes_deleted", "experiment", e.ID)
+			}
+			err := o.WhileWanted(ctx, h.Replica, bring)
 			switch {
 			case err == nil:
 			case errors.Is(err, runs.ErrLost), errors.Is(err, runaccess.ErrDenied), errors.Is(err, archive.ErrWrite), ctx.Err() != nil:
@@ -65,16 +68,59 @@ func (h *Predecessors) Populate(ctx context.Context, o hook.Request) (none hook.
 	return none, nil
 }
 
+// wayOf returns the function that supplies the attempt with what e has written, or nil if it needs
+// none of that. It finds files that were put back in the submitter's directory.
+func (h *Predecessors) wayOf(v fsm.View, o hook.Request, e *fsm.Experiment, w fsm.Written) func(context.Context) error {
+	from := v.Spec(e)
+	a := v.Attempt(e.Token)
+	dir := w.Destination(from)
+	isUnreturned := slices.Contains(v.Unreturned(&o.Spec), e)
+	for _, own := range datasets.Own(o.Place.Real, &o.Spec) {
+		hasOlderCode := o.Spec.Code == from.Code || o.Experiment.CreatedAt.Before(e.EndedAt)
+		if own.Path == dir && (isUnreturned || (hasOlderCode && e.HasFiles())) {
+			return func(ctx context.Context) error { return h.bringOwn(ctx, o, a, w, own.At, isUnreturned) }
+		}
+	}
+	for _, p := range datasets.Places(&o.Spec) {
+		in := inputOf(&o.Spec, p.Tree)
+		isSameCopy := isUnreturned && dir == (fsm.Written{Tree: p.Tree}).Destination(&o.Spec)
+		// A rerun with a new version must not get what was prepared from the old one.
+		isSameVersion := p.Tree == w.Tree || !slices.Contains(o.Spec.BuildsOn, e.ID)
+		isSameDataset := dir == "" && in.Dataset == inputOf(from, w.Tree).Dataset && isSameVersion
+		if (in.IsCopy() && isSameCopy) || (!in.IsCopy() && isSameDataset) {
+			return func(ctx context.Context) error { return h.bring(ctx, o, a, w, p.Name) }
+		}
+	}
+	return nil
+}
+
+// bringOwn copies files into the run's own data directory at. Unless all is set, it only replaces
+// shipped files, which would hide those that were put back.
+func (h *Predecessors) bringOwn(ctx context.Context, o hook.Request, from *fsm.Attempt, w fsm.Written, at string, all bool) error {
+	root, err := os.OpenRoot(o.Place.Real)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	return h.Source.BringWritten(ctx, o.Experiment.User, from, w, root, at, func(name string) bool {
+		if !all {
+			info, err := root.Lstat(name)
+			return err == nil && info.Mode().IsRegular()
+		}
+		for dir := path.Dir(name); dir != "."; dir = path.Dir(dir) {
+			if _, err := root.Readlink(dir); err == nil {
+				_ = root.Remove(dir) // OwnHook links its other entries; the copy reports a failure
+			}
+		}
+		return true
+	})
+}
+
 func inputOf(s *fsm.Spec, tree string) fsm.Input {
 	if i := slices.IndexFunc(s.Inputs, func(in fsm.Input) bool { return in.Tree == tree }); i >= 0 {
 		return s.Inputs[i]
 	}
 	return fsm.Input{}
-}
-
-// isSameData reports whether two inputs are versions of one dataset or directory.
-func isSameData(a, b fsm.Input) bool {
-	return a.Kind == b.Kind && a.Dataset == b.Dataset && (!a.IsCopy() || a.Path == b.Path)
 }
 
 // bring adds the changes of one attempt to the layer with the given name.
@@ -107,7 +153,7 @@ func (h *Predecessors) bring(ctx context.Context, o hook.Request, from *fsm.Atte
 			_ = root.MkdirAll(path.Join(layer.Kept, dir), 0o755) // Hook reports what it cannot hide
 		}
 	}
-	return h.Source.BringWritten(ctx, o.Experiment.User, from, w, root, layer.Kept)
+	return h.Source.BringWritten(ctx, o.Experiment.User, from, w, root, layer.Kept, func(string) bool { return true })
 }
 
 // removedBy returns the paths that an attempt has deleted in a layer.
