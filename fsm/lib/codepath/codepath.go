@@ -5,6 +5,7 @@ package codepath
 import (
 	"path"
 	"strings"
+	"unicode"
 
 	"github.com/deveronica/cvlab/fsm/lib/subpath"
 )
@@ -21,12 +22,32 @@ const (
 	GitDir = ".cvlab/git"
 	// BesideDir holds links to siblings of the tree, which also appear next to a run's copy.
 	BesideDir = ".cvlab/beside"
+	// AboveDir is like BesideDir for the siblings of the tree's parent.
+	AboveDir = ".cvlab/above"
 	// InsideDir holds links to paths in the tree that are not shipped, such as its data.
 	InsideDir = ".cvlab/inside"
 	// OriginDir holds links that record where the tree was taken; see pathref.Origin. They do not
 	// appear in a run's copy.
 	OriginDir = ".cvlab/origin"
 )
+
+// Linked returns the path, relative to the tree, at which a run gets a link of InsideDir, BesideDir or
+// AboveDir. For other files it returns their own path and false.
+func Linked(file string) (string, bool) {
+	for _, kind := range [][2]string{{InsideDir, ""}, {BesideDir, "../"}, {AboveDir, "../../"}} {
+		if name, ok := strings.CutPrefix(file, kind[0]+"/"); ok {
+			return kind[1] + name, true
+		}
+	}
+	return file, false
+}
+
+// MayBeAbove reports whether AboveDir can have a name. The others are those of an experiment's
+// attempts, beside which the links lie.
+func MayBeAbove(name string) bool {
+	startsWithLetter := strings.IndexFunc(name, unicode.IsLetter) == 0
+	return startsWithLetter && !strings.Contains(name, "/") && name != "work" && !strings.HasPrefix(name, "state-")
+}
 
 // LeadsOut reports whether a symlink points outside its tree. Both paths are slash-separated.
 func LeadsOut(file, link string) bool {

@@ -42,6 +42,9 @@ type directory struct {
 
 // visit records the datasets and the other data in a directory.
 func (f *finder) visit(d directory) {
+	if f.Code != nil && f.Code.IsFarAbove(d.local) { // a relative dataset must lie in the run directory
+		d.reached = ship.OnMachines(d.local)
+	}
 	for _, found := range f.unprovided(d) {
 		local := found.Path
 		found.Path = ship.OnMachines(local)

@@ -136,7 +136,7 @@ func (f *finder) hasSource(dir, suffix string) bool {
 // runs/train.
 func (f *finder) asWhole(local string, uses []use) []use {
 	parent := filepath.Dir(local)
-	isAtTop := parent == f.Code.Root() || parent == f.Code.Start() || parent == filepath.Dir(f.Code.Root()) || f.hasSource(parent, ".py")
+	isAtTop := parent == f.Code.Start() || subpath.Within(filepath.ToSlash(f.Code.Root()), filepath.ToSlash(parent)) || f.hasSource(parent, ".py")
 	return slices.DeleteFunc(slices.Clone(uses), func(u use) bool {
 		isMereWord := u.above == "" && !isAtTop
 		isMereKey := u.isBare && isKey(u.before, u.after)

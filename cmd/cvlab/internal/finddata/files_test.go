@@ -100,7 +100,7 @@ func TestWhatFollowsFromAMachine(t *testing.T) {
 		"unused data":            {files: pets},
 		"empty data":             {files: "p/data/", script: `makedirs("data/models")`, want: "@/p/data[models]", linked: "data"},
 		"missing data":           {script: `CIFAR10("./data")`, want: "@/p/data", linked: "data"},
-		"missing and tested for": {script: "data_dir = 'data'\nif not os.path.exists(data_dir): download(data_dir)"},
+		"vn-food-app":            {script: "data_dir = 'data'\nif not os.path.exists(data_dir): download(data_dir)"},
 		"missing, not ignored":   {ignored: "nothing", script: `CIFAR10("./data")`},
 		"missing beside":         {script: `"../datasets/coco"`, want: "@/datasets[coco]"},
 		"placeholders":           {files: "p/data/README.md p/data/raw/.gitkeep", ignored: "data/* !data/README.md", script: `"data"`, want: "@/p/data", linked: "data"},

@@ -217,6 +217,9 @@ func (f *finder) place(ctx context.Context, p ship.Place) {
 	if (f.Spec.NeedsKit() && !subpath.Within(p.Path, "data")) || isSoftware(p.Local) {
 		return // the kit runs beside its code, and has only data linked there
 	}
+	if f.Code.IsFarAbove(p.Local) && !f.program.leadsTo(p.Path) {
+		return // a script in a subdirectory means a path in the tree
+	}
 	isData := codepath.IsDataName(name)
 	d := directory{reached: p.Path, local: p.Local, isData: isData, optional: isOutputName(name) && !isFile(p.Local)}
 	// A missing directory will be created, which needs more evidence.

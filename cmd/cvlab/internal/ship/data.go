@@ -135,10 +135,8 @@ type Place struct {
 func (s *Snapshot) Places() []Place {
 	found := maps.Clone(s.registered)
 	for _, f := range s.Files {
-		name, inside := strings.CutPrefix(f.Path, codepath.InsideDir+"/")
-		if beside, ok := strings.CutPrefix(f.Path, codepath.BesideDir+"/"); ok {
-			name = "../" + beside
-		} else if !inside && (f.Link == "" || !codepath.LeadsOut(f.Path, f.Link) || path.Dir(f.Path) == codepath.OriginDir) {
+		name, isLinked := codepath.Linked(f.Path)
+		if !isLinked && (f.Link == "" || !codepath.LeadsOut(f.Path, f.Link) || path.Dir(f.Path) == codepath.OriginDir) {
 			continue
 		}
 		if dir := s.dataAbove(name); dir != "" {
@@ -160,14 +158,11 @@ func (s *Snapshot) Places() []Place {
 func (s *Snapshot) DataDirectories() []string {
 	found := map[string]bool{}
 	for _, f := range s.Files {
-		name := strings.TrimPrefix(f.Path, codepath.InsideDir+"/")
-		if beside, ok := strings.CutPrefix(name, codepath.BesideDir+"/"); ok {
-			name = "../" + beside
-		}
+		name, _ := codepath.Linked(f.Path)
 		if f.Link != "" {
 			name += "/." // the link may be such a directory
 		}
-		if dir := s.dataAbove(name); dir != "" && !strings.HasPrefix(dir, api.CodeOwnFiles) {
+		if dir := s.dataAbove(name); dir != "" && !strings.HasPrefix(dir, api.CodeOwnFiles) && !s.IsFarAbove(s.local(dir)) {
 			found[s.local(dir)] = true
 		}
 	}

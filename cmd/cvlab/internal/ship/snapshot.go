@@ -112,7 +112,9 @@ func Take(ctx context.Context, t Tree) (*Snapshot, error) {
 	}
 	s.linkDatasets()
 	s.withhold(named)
-	s.beside(above)
+	if err := s.beside(above, mentioned); err != nil {
+		return nil, err
+	}
 	if err := s.emptyDirectories(ctx); err != nil {
 		return nil, err
 	}

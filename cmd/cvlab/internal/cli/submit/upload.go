@@ -2,6 +2,7 @@ package submit
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -50,7 +51,7 @@ func (u upload) take(ctx context.Context, ios *term.IO) (*ship.Snapshot, string,
 	if t, ok := u.widest(ctx); ok {
 		if s, err = u.takeWidest(ctx, t); err == nil {
 			dir = t.Dir
-		} else if ctx.Err() != nil {
+		} else if ctx.Err() != nil || errors.Is(err, ship.ErrTooFar) {
 			return nil, "", err
 		} else {
 			dir = u.fallback(t)
@@ -63,7 +64,7 @@ func (u upload) take(ctx context.Context, ios *term.IO) (*ship.Snapshot, string,
 	}
 	if s == nil && dir != "" {
 		if s, err = ship.Take(ctx, u.tree(ctx, dir, "")); err != nil {
-			if u.dir != "" {
+			if u.dir != "" || errors.Is(err, ship.ErrTooFar) {
 				return nil, "", err
 			}
 			fmt.Fprintf(ios.Stderr, "warning: cannot upload it either: %s\n", term.PlainLines(err.Error()))

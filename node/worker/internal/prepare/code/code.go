@@ -124,6 +124,7 @@ func (c *Hook) Populate(ctx context.Context, o hook.Request) (hook.Result, error
 func (c *Hook) Cleanup(_ context.Context, e hook.Ended) error {
 	if e.Spec != nil && e.Spec.Code != "" {
 		c.releaseVenv(e.Spec.Code, e.Token)
+		unlinkAbove(e.RunDir)
 	}
 	return nil
 }
@@ -149,6 +150,9 @@ func (c *Hook) bringCode(ctx context.Context, o hook.Request, res *hook.Result) 
 	}
 	list, err := readCodeList(into)
 	if err != nil {
+		return err
+	}
+	if err := c.linkAbove(o, list); err != nil {
 		return err
 	}
 	res.Set("CVLAB_GIT_COMMIT", list.Commit)
@@ -202,7 +206,7 @@ func (c *Hook) neededCode(held func() []string) map[string]bool {
 func (c *Hook) Prune(ctx context.Context, held func() []string) {
 	codes := sync.OnceValue(func() map[string]bool { return c.neededCode(held) }) // most machines have no code unpacked
 	needed := func(digest string) bool { return codes()[digest] }
-	if err := errors.Join(c.store.Drop(needed), c.dropInstalled(needed)); err != nil {
+	if err := errors.Join(c.store.Drop(needed), c.dropInstalled(needed), c.dropDataOfCode(needed)); err != nil {
 		c.Logger.WarnContext(ctx, "failed to remove unused code", "error", err)
 	}
 }

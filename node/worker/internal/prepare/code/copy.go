@@ -2,23 +2,17 @@ package code
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path"
 	"path/filepath"
-	"slices"
 	"strings"
 
-	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/lib/codepath"
-	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/fsm/spec/pathref"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 )
@@ -67,7 +61,7 @@ func complete(dir string, reach reach) error {
 		beside, isBeside := strings.CutPrefix(f.Path, codepath.BesideDir+"/")
 		inside, isInside := strings.CutPrefix(f.Path, codepath.InsideDir+"/")
 		switch {
-		case path.Dir(f.Path) == codepath.OriginDir:
+		case path.Dir(f.Path) == codepath.OriginDir, path.Dir(f.Path) == codepath.AboveDir:
 		case isBeside && !strings.Contains(beside, "/") && path.IsAbs(f.Link):
 			err = linkBeside(filepath.Join(filepath.Dir(dir), beside), f.Link, reach)
 		case isInside && path.IsAbs(f.Link):
@@ -110,45 +104,4 @@ func (*Hook) Prestart(ctx context.Context, o hook.Request) (hook.Result, error) 
 
 func linkIn(root *os.Root, name, to string) error {
 	return errors.Join(root.MkdirAll(path.Dir(name), 0o755), root.Symlink(to, name))
-}
-
-// linkBeside creates a symlink in the run directory, which is the parent of the copy. An existing
-// entry is left in place.
-func linkBeside(at, to string, reach reach) error {
-	to, err := reach(to)
-	if err != nil || to == "" {
-		return err
-	}
-	if err := os.Symlink(to, at); err != nil && !errors.Is(err, fs.ErrExist) {
-		return err
-	}
-	return nil
-}
-
-// reach maps a symlink's target to its location on this machine, or to "" if there is to be no link.
-type reach func(to string) (string, error)
-
-// reachFor returns the reach of a run. It does not use another machine's data directory in place of
-// the submitter's. A laptop has none that files could be put back into, so its runs get one that
-// they share only with the same code, since other code could find a stale cache there.
-func (c *Hook) reachFor(o hook.Request, res *hook.Result) reach {
-	as := o.Job.Account
-	terminal := o.Spec.Terminal
-	isElsewhere := terminal != nil && terminal.Node != "" && terminal.Node != c.Replica.ID()
-	return func(to string) (string, error) {
-		if !path.IsAbs(to) || !codepath.IsDataName(path.Base(to)) || terminal.Overlaps(to) {
-			return to, nil
-		}
-		isRequested := slices.ContainsFunc(o.Spec.LocalData, func(dir string) bool { return subpath.Within(dir, to) || subpath.Within(to, dir) })
-		there := as.Try(func() error { _, err := os.Stat(to); return err }) == nil
-		if there && (!isElsewhere || isRequested || localdata.Shared(to)) {
-			return to, nil
-		}
-		res.Set(hook.DownloadsVariable, c.Dirs.DownloadsFor(as))
-		if slices.ContainsFunc(o.Spec.OwnData(), func(own fsm.OwnData) bool { return own.Path == to }) {
-			return "", nil
-		}
-		sum := sha256.Sum256([]byte(to + o.Spec.Code))
-		return c.Dirs.DataFor(as, filepath.Join(c.Dirs.DataDir(), path.Base(to)+"-"+hex.EncodeToString(sum[:4])))
-	}
 }

@@ -92,21 +92,27 @@ func (c *Hook) releaseVenv(digest string, token fsm.Token) {
 func (c *Hook) dropInstalled(needed func(digest string) bool) error {
 	people, err := filepath.Glob(filepath.Join(c.Dirs.OwnDir(0), "..", "*")) // the pattern is right
 	for _, dir := range people {
-		root, openErr := os.OpenRoot(dir) // whatever its owner puts there, nothing outside of it is deleted
-		if openErr != nil {
-			continue
-		}
-		var entries []fs.DirEntry
-		if installed, openErr := root.Open(layout.InstalledDir + layout.OnlyDir); openErr == nil { // most have none
-			entries, _ = installed.ReadDir(-1) // the rest is found the next time
-			err = errors.Join(err, installed.Close())
-		}
-		for _, e := range entries {
-			if digest, _, _ := strings.Cut(e.Name(), "."); !needed(digest) {
-				err = errors.Join(err, root.RemoveAll(layout.InstalledDir+"/"+e.Name()))
-			}
-		}
-		err = errors.Join(err, root.Close())
+		err = errors.Join(err, dropUnneeded(dir, layout.InstalledDir, needed))
 	}
 	return err
+}
+
+// dropUnneeded deletes entries of a directory below top that are named for the digests of code.
+// Whatever its owner puts there, nothing outside of top is deleted.
+func dropUnneeded(top, below string, needed func(digest string) bool) (err error) {
+	root, openErr := os.OpenRoot(top + layout.OnlyDir)
+	if openErr != nil {
+		return nil //nolint:nilerr // it has nothing
+	}
+	var entries []fs.DirEntry
+	if dir, openErr := root.Open(below + layout.OnlyDir); openErr == nil { // most have none
+		entries, _ = dir.ReadDir(-1) // the rest is found the next time
+		err = dir.Close()
+	}
+	for _, e := range entries {
+		if digest, _, _ := strings.Cut(e.Name(), "."); !needed(digest) {
+			err = errors.Join(err, root.RemoveAll(below+"/"+e.Name()))
+		}
+	}
+	return errors.Join(err, root.Close())
 }
