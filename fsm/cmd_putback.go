@@ -103,11 +103,11 @@ func (v View) AwaitedPutBack(b *Batch) uint64 {
 	if len(b.Spec.Directories()) == 0 || len(v.PutBacks()) == 0 {
 		return 0
 	}
-	submitted := v.Experiment(b.ID).CreatedAt
+	first := v.Experiment(b.ID) // a preview has none
 	predecessors := v.Predecessors(&b.Spec)
 	for _, id := range v.PutBacks() {
 		e := v.Experiment(id)
-		isEarlier := e.EndedAt.Before(submitted) && e.PutBack != nil && !e.PutBack.Delayed
+		isEarlier := (first == nil || e.EndedAt.Before(first.CreatedAt)) && e.PutBack != nil && !e.PutBack.Delayed
 		if (isEarlier || slices.Contains(predecessors, e)) && b.Spec.Terminal.shares(v.Spec(e).Terminal) {
 			return id
 		}

@@ -125,7 +125,7 @@ func (v View) InPlaceOn(s *Spec) string {
 
 // WithScan returns the inputs of an experiment's spec, and those that it would get as Copies.
 func (v View) WithScan(e *Experiment, s *Spec) []Input {
-	if s.Terminal == nil || e.Copies != nil || len(s.Terminal.Directories) == 0 {
+	if e.Copies != nil || len(s.Directories()) == 0 || v.Batch(e.Batch) == nil { // a preview has none
 		return s.Inputs
 	}
 	return slices.Concat(s.Inputs, v.Batch(e.Batch).Scan.Inputs)

@@ -30,3 +30,13 @@ func TestADirectoryIsReadOnlyForAnotherMachine(t *testing.T) {
 		t.Errorf("got %+v, want two assignments and a copy to gpu2", p)
 	}
 }
+
+func TestPreviewOfARunThatWaitsWithADirectory(t *testing.T) {
+	w := holderAndIdle(t, 1)
+	s := gpus(1)
+	s.Terminal = &fsm.Terminal{Node: "gpu1", Directories: []fsm.Directory{{Path: "/home/ana/data"}}}
+	s.After = w.submit(s, 1)
+	if got := sched.Preview(w.input(), "ana", &s, 1).Waiting.String(); !strings.Contains(got, "Waiting for run 1") {
+		t.Errorf("got %q, want a wait for the predecessor", got)
+	}
+}
