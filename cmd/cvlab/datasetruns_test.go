@@ -120,14 +120,11 @@ func (l petsLab) providesAtPaths() {
 	}
 }
 
-// keepsDownloadsShared puts a dataset into a data/ that is a link to the user's or a shared
-// directory.
+// keepsDownloadsShared puts a dataset at a path that the user's data/ lacks.
 func (l petsLab) keepsDownloadsShared() {
-	l.sh(`echo 'ls data/extra/cat; mkdir data/mnist || echo "downloaded before"' >get.sh
-for machine in m1 m2 m2; do run -f --device $machine --dataset pets=data/extra -- sh get.sh; done; rm get.sh`, "3.png", "downloaded before")
-	if out := l.sh("ls data"); out != "pets\n" {
-		l.t.Errorf("the user's data directory has:\n%s", out)
-	}
+	l.sh(`chmod a+w data; echo 'ls data/extra/cat; cat data/mnist || echo "downloaded on $CVLAB_NODE" >data/mnist' >get.sh
+for machine in m2 m1; do run -f --device $machine --dataset pets=data/extra -- sh get.sh; done; rm get.sh data/mnist`, "3.png\ndownloaded on m2")
+	l.sh("test ! -e data/extra || rmdir data/extra; ls data", "pets")
 }
 
 func (l petsLab) recordsVersions() {

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"strings"
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
@@ -31,12 +32,16 @@ func (h *Hook) Cleanup(_ context.Context, e hook.Ended) error {
 	return nil
 }
 
-// removePoint removes the links and empty directories on the way to name, from its end. A root does
-// not follow a link that leads out of it.
-func removePoint(root *os.Root, name string) {
-	for ; filepath.IsLocal(name) && name != "."; name = path.Dir(name) {
-		if info, err := root.Lstat(name); err == nil && (info.Mode().IsRegular() || root.Remove(name) != nil) {
-			return // the run has put something there
+// removePoint removes the point at name, and the empty directories and links to views on the way to
+// it. The link to the submitter's data stays, or the next attempt would take it for deleted by the
+// job. A root does not follow a link that leads out of it.
+func removePoint(root *os.Root, point string) {
+	for name := point; filepath.IsLocal(name) && name != "."; name = path.Dir(name) {
+		info, err := root.Lstat(name)
+		to, _ := root.Readlink(name)
+		isSupplied := name != point && to != "" && !strings.Contains(to, "/"+viewsDir+"/")
+		if err == nil && (isSupplied || info.Mode().IsRegular() || root.Remove(name) != nil) {
+			return
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/layer"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 )
 
@@ -28,6 +29,9 @@ func (v *provision) provideDirectories(ctx context.Context) error {
 	for _, in := range v.o.Spec.Inputs {
 		if in.IsCopy() && v.o.Trees[in.Tree] != nil {
 			d, err := v.placeCopy(ctx, in)
+			if errors.Is(err, layer.ErrUnsupported) && v.replaceEmpty(in) {
+				continue
+			}
 			if err != nil {
 				return err
 			}
@@ -45,6 +49,27 @@ func (v *provision) provideDirectories(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// replaceEmpty gives the run its own directory instead of a copy without files, which needs no layer.
+// It reports whether it has.
+func (v *provision) replaceEmpty(in fsm.Input) (isReplaced bool) {
+	tree := v.h.Replica.View().Tree(in.Tree)
+	hasLinks := slices.ContainsFunc(v.o.Spec.Directories(), func(d fsm.Directory) bool { return len(d.Links) > 0 })
+	for _, own := range v.o.Spec.OwnData() {
+		if own.Path != in.Path || tree == nil || tree.Files > 0 || hasLinks {
+			continue
+		}
+		v.Set(hook.DownloadsVariable, v.h.Dirs.DownloadsFor(v.o.Job.Account))
+		at := filepath.Join(v.o.Place.Real, own.At)
+		isReplaced = v.o.Job.Account.Try(func() error {
+			if to, _ := os.Readlink(at); to == "" {
+				return nil // it is the run's own already
+			}
+			return errors.Join(os.Remove(at), os.Mkdir(at, 0o755))
+		}) == nil
+	}
+	return isReplaced
 }
 
 // inCopy returns where the job sees a path of the submitting machine, if that is in a copy. This

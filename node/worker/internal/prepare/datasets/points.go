@@ -11,6 +11,7 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
@@ -137,6 +138,9 @@ func (v *provision) placeBehind(link, dir string, points []point) error {
 		return nil
 	}
 	key := []string{v.o.Spec.Code, dir}
+	if isSubmitters { // she could not delete a cache there
+		key = append(key, strconv.FormatUint(v.o.Experiment.ID, 10))
+	}
 	for _, pt := range points {
 		key = append(key, pt.below)
 		if !pt.mounted() {
