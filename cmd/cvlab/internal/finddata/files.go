@@ -108,7 +108,7 @@ func (f *finder) entry(ctx context.Context, local string, amongOutputs bool) {
 		f.directory(ctx, local, unnamed, false)
 	case info.IsDir():
 		r := p.roleOf(local, true, f.asWhole(local, uses))
-		writesInto := func(u use) bool { return u.below != "" && !u.source.isCommand && p.accessOf(u) == writes }
+		writesInto := func(u use) bool { return u.below != "" && !u.isArgument && p.accessOf(u) == writes }
 		if r != input && (amongOutputs || (isOutputName(name) && slices.ContainsFunc(uses, writesInto))) {
 			r = output
 		}

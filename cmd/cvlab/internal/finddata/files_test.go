@@ -83,6 +83,7 @@ func TestWhatFollowsFromAMachine(t *testing.T) {
 		"outside":                {files: "w/a.pth w/b.pth w/c.pth .bashrc", script: "load('@/w/b.pth')\nsave(x, '@/w/c.pth')", args: "--ckpt ~/w/a.pth ~/.bashrc /etc/passwd", want: "@/w/a.pth! @/w/b.pth! -@/w/c.pth"},
 		"beside":                 {files: "other/a/best.pt other/a/last.pt", args: "--ckpt ../other/a/best.pt", want: "@/other/a/best.pt!"},
 		"without its siblings":   {files: old, ignored: "runs", args: "--ckpt runs/a/best.pt --name b", want: "+runs/a/best.pt"},
+		"tested by a script":     {files: old, ignored: "runs", args: "job.sh", texts: texts{"job.sh": "[ -f runs/a/last.pt ] && a=runs/a/last.pt\nfit runs/b/best.pt $a"}, want: "+runs/b/best.pt -runs/a/last.pt"},
 		"a run's directory":      {files: old, ignored: "runs", args: "--resume runs/a", want: "+runs/a/"},
 		"output directory":       {files: old, ignored: "runs", args: "--out runs/a", want: "-runs/a"},
 		"old results":            {files: "p/results/a.json", ignored: "results", script: `open(f"results/{n}.json", "w")`, want: "-results"},

@@ -30,8 +30,9 @@ type program struct {
 type source struct {
 	// Name is empty for the text of the submission.
 	ship.Source
-	// isCommand is set if its paths are arguments, as in a shell script that tests for no file.
-	isCommand bool
+	// isShell is set for a command or a shell script, and tested has the operands of its file tests.
+	isShell bool
+	tested  string
 	// isLibrary is set for another program that is only imported.
 	isLibrary bool
 }
@@ -49,6 +50,8 @@ type use struct {
 	up int
 	// isBare is set if the name is all of the path.
 	isBare bool
+	// isArgument is set if a shell passes the path without testing for it, also through a variable.
+	isArgument bool
 }
 
 const (
@@ -65,7 +68,7 @@ func lazy(pattern string) func() *regexp.Regexp {
 var (
 	prose    = lazy(`(?s)""".*?"""|'''.*?'''| # [^\n]*`)
 	quoted   = lazy(`"[^"]*"|'[^']*'`)
-	fileTest = lazy(`(\[|\btest) +(! +)?-[defs] `)
+	fileTest = lazy(`(\[|\btest) +(! +)?-[defs] +(\S+)`)
 )
 
 // readProgram finds the program of the submission.
@@ -136,8 +139,12 @@ func (p *program) add(from ship.Source, isLibrary bool) {
 	if s.isPython() {
 		s.Text = prose().ReplaceAllString(s.Text, "")
 	}
-	isShell := s.Name == "" || (cmdline.IsScript(s.Name) && !s.isPython())
-	s.isCommand = isShell && !fileTest().MatchString(s.Text)
+	s.isShell = s.Name == "" || (cmdline.IsScript(s.Name) && !s.isPython())
+	if s.isShell {
+		for _, m := range fileTest().FindAllStringSubmatch(s.Text, -1) {
+			s.tested += m[3] + " "
+		}
+	}
 	p.sources = append(p.sources, s)
 	previous := ""
 	for line := range strings.Lines(s.Text) {
@@ -216,6 +223,7 @@ func (p *program) addPath(s *source, name, before, after string) {
 	for i, part := range parts {
 		if literal(i) != "" && len(p.uses[part]) < maxUses {
 			u := use{source: s, above: literal(i - 1), below: literal(i + 1), before: before, after: after, isBare: !strings.Contains(name, "/")}
+			u.isArgument = s.isShell && !strings.Contains(s.tested, part) && !strings.Contains(s.tested, "$")
 			u.up = strings.Count(name, "../")
 			p.uses[part] = append(p.uses[part], u)
 		}

@@ -89,7 +89,7 @@ func (p *program) roleOf(local string, isDir bool, uses []use) role {
 	inCommand := unnamed
 	bySource := map[*source]access{}
 	for _, u := range uses {
-		if u.source.isCommand {
+		if u.isArgument {
 			inCommand = max(inCommand, p.roleInCommand(local, isDir, u))
 		} else {
 			bySource[u.source] |= p.accessOf(u)
