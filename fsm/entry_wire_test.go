@@ -139,6 +139,10 @@ func grownCommands() map[string]fsm.Command {
 			Node: "NODEIDNODEIDNODEIDNODEIDNO", Directories: []fsm.Directory{{Path: "/data", Only: []string{"raw"}}, {Path: "/w.pt", File: true}}, Borrowed: true,
 			Variables: []string{"SEED"}, Shipped: []string{".env"}, Left: []fsm.LeftBehind{{Name: "ckpt.pt", Cause: fsm.LeftOutput}},
 		}}},
+		"submit-mixed": &fsm.Submit{Spec: fsm.Spec{Project: "p", BuildsOn: []uint64{7}, Terminal: &fsm.Terminal{
+			Directories: []fsm.Directory{{Path: "/data", Except: []string{"raw"}, Links: map[string]string{"coco": "/coco"}}},
+			Own:         []fsm.OwnData{{Path: "/data", At: "code/data"}},
+		}}},
 		"finish-written":     &fsm.Finish{Node: "NODEIDNODEIDNODEIDNODEIDNO", Class: fsm.ClassCompleted, Written: []fsm.Written{{Tree: "t", Kept: "dataset-writes-1/data", Files: 2, Removed: true}}},
 		"want-scan":          &fsm.WantScan{Batch: 7},
 		"report-scan":        &fsm.ReportScan{Batch: 7, Seen: 9, Trees: []fsm.TreeInfo{{ID: "t", Kind: fsm.TreeDataset, Owner: "ana", Lineage: "/data", Path: "/data"}}},

@@ -26,6 +26,11 @@ func (v View) CodeDeletedAt(digest string) uint64 {
 	return 0
 }
 
+// IsCodeUnused reports whether code has had runs, and none of them is unfinished or has files.
+func (v View) IsCodeUnused(digest string) bool {
+	return v.codeUses.get(digest).kept == 0 && len(v.BatchesOfCode(digest)) > 0
+}
+
 // release drops the code and the trees that nothing needs after a run's files were deleted.
 func (t *tx) release(s *Spec) {
 	if s.CodeBytes > SmallCode && t.codeUses.get(s.Code).kept == 0 {

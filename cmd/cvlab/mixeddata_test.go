@@ -3,15 +3,20 @@
 package main
 
 import (
+	"regexp"
 	"testing"
+	"time"
 
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 func TestMixedDataBehavesAsOnASharedDisk(t *testing.T) {
 	needs.Slow(t)
 	t.Parallel()
-	for name, check := range map[string]func(viewLab){"code": viewLab.besideCode, "dataset": viewLab.besideDataset, "links": viewLab.behindLinks} {
+	for name, check := range map[string]func(viewLab){
+		"code": viewLab.besideCode, "dataset": viewLab.besideDataset, "links": viewLab.behindLinks, "none": viewLab.withoutFollowing,
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			check(newViewLab(t, diskOptions{}))
@@ -32,6 +37,7 @@ echo 'cd data/chars; echo $1 >new; mv new train.bin; echo $1 >meta.txt; touch he
 echo 'echo read $(cat data/chars/train.bin data/chars/meta.txt)' >train.sh`)
 	for _, machines := range [][2]string{{"m2", "m3"}, {"m1", "m2"}, {"m3", "m1"}} {
 		first := l.first(l.sh("run --hold --device " + machines[0] + " -- sh data/chars/prepare.sh " + machines[0]))
+		l.sh("run --dry-run --after "+word(first)+" -- sh train.sh", "/project/data: used in place")
 		next := l.first(l.sh("run --after " + word(first) + " --device " + machines[1] + " -- sh train.sh"))
 		want := "read " + machines[0] + " " + machines[0]
 		l.sh("cvlab release "+word(first)+"; cvlab logs -f "+word(next), want)
@@ -84,4 +90,19 @@ echo ~/disk/coco/a >data/list; echo 'cat data/coco/a $(cat data/list); echo 1 >d
 		l.sh("cd ~/deep/p; run -f --device "+machine+" -- sh job.sh ../../disk/coco/a", "backbone\nimage\n")
 	}
 	l.sh("cd ~/deep/p/q; ! run -- sh job.sh ../../../disk/coco/a", "write "+l.local+"/disk instead of ../../../disk")
+}
+
+// withoutFollowing has no directory to put files back into, like a submission from a laptop.
+func (l viewLab) withoutFollowing() {
+	l.own(`echo 'cat data/cache || echo fresh; echo $0 cached >data/cache; realpath data' >job.sh`)
+	const submit = "run -f --device m2 --local-data none -- sh job.sh"
+	out := l.sh(submit, "fresh")
+	dir := l.machines[1].Dir + regexp.MustCompile(`/people/.*/by-code/.*`).FindString(out)
+	second := l.first(l.sh(submit, "job.sh cached"))
+	l.sh("cvlab delete --yes "+word(l.first(out))+"; echo true >>job.sh; "+submit, "fresh")
+	if !fsutil.Exists(dir + "/cache") {
+		l.t.Errorf("%s is gone before the last run with its code", dir)
+	}
+	l.sh("cvlab delete --yes "+word(second)+"; "+submit, "job.sh cached")
+	l.eventually(time.Minute, "the deletion of "+dir, func() bool { return !fsutil.Exists(dir) })
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/datadir"
 )
 
 // sequenceProject is a training that caches its preprocessing, as PyTorch Geometric does, and that
@@ -96,21 +97,35 @@ func (w *twins) step(n int) {
 	} else {
 		w.both(edit)
 	}
-	switch kind := w.IntN(6); {
+	switch kind := w.IntN(5); {
+	case n == 8:
+		w.compare(train, w.interrupt(train))
 	case kind == 0:
 		w.compare(prepare, run()+" -f -- "+prepare)
 	case kind == 1:
 		w.compare(prepare+"; "+train, fmt.Sprintf("%s --name step%d -- %s; %s -f --after step%[2]d -- %[5]s", run(), w.Uint32(), prepare, run(), train))
 	case kind == 2 && w.last != 0:
 		w.compare(train, "cvlab rerun -f --device m3 "+word(w.last))
-	case kind == 3 && n%3 == 0:
-		id := word(w.first(w.in("work", "run --no-snapshot --device m2 -- "+train)))
-		w.machines[1].kill()
-		w.machines[1].start("up")
-		w.compare(train, "cvlab wait "+id+"; cvlab logs "+id)
 	default:
 		w.last = w.first(w.compare(train, run()+" -f -- "+train))
 	}
+}
+
+// interrupt submits a command, and restarts its machine just before it begins. It returns the command
+// that prints its output.
+func (w *twins) interrupt(command string) string {
+	name := "go" + word(w.Uint64())
+	id := w.first(w.in("work", "run --no-snapshot --device m2 -- sh -c '"+w.gate(name)+"; "+command+"'"))
+	w.eventually(time.Minute, "the run's start", func() bool { return len(w.witnessed(id)) == 1 })
+	m := w.machines[1]
+	m.kill()
+	w.eventually(time.Minute, "the node's end", func() bool { // kill waits only for its wrapper
+		lock, err := datadir.Lock(m.Dir)
+		return err == nil && lock.Close() == nil
+	})
+	w.must(os.WriteFile(w.witness+"/"+name, nil, 0o644))
+	m.restart()
+	return "cvlab wait " + word(id) + "; cvlab logs " + word(id)
 }
 
 func TestARunReadsWhatTheTerminalReads(t *testing.T) {

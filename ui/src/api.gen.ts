@@ -791,7 +791,9 @@ export interface Different {
 }
 
 export interface Directory {
+  except?: Array<string> | null;
   file?: boolean;
+  links?: Record<string, string>;
   only?: Array<string> | null;
   path: string;
 }
@@ -1663,6 +1665,11 @@ export interface OutsideUse {
   free_in_s: number;
   guessed?: boolean;
   users: Array<string> | null;
+}
+
+export interface OwnData {
+  at: string;
+  path: string;
 }
 
 export interface OwnTokenRequest {
@@ -2817,6 +2824,7 @@ export interface Terminal {
   directories?: Array<Directory> | null;
   left?: Array<LeftBehind> | null;
   node?: string;
+  own?: Array<OwnData> | null;
   shipped?: Array<string> | null;
   variables?: Array<string> | null;
 }

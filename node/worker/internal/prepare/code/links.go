@@ -69,7 +69,7 @@ const byCodeDir = "by-code"
 // dropDataOfCode deletes the data directories of code whose last run has been deleted.
 func (c *Hook) dropDataOfCode(needed func(digest string) bool) error {
 	v := c.Replica.View()
-	isKept := func(digest string) bool { return v.CodeDeletedAt(digest) == 0 || needed(digest) }
+	isKept := func(digest string) bool { return !v.IsCodeUnused(digest) || needed(digest) }
 	people, err := filepath.Glob(filepath.Join(c.Dirs.OwnDir(0), "..", "*")) // the pattern is right
 	for _, dir := range people {
 		err = errors.Join(err, dropUnneeded(dir, "data/"+byCodeDir, isKept))
