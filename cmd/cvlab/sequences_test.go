@@ -136,7 +136,7 @@ func TestARunReadsWhatTheTerminalReads(t *testing.T) {
 	for name, c := range map[string]struct{ setup, registered string }{
 		"ignored": {},
 		"tracked": {setup: `echo l >data/labels.csv; sed -i 's,^data/$,data/*\n!data/labels.csv,' .gitignore`},
-		"dataset": {registered: "data/raw"},
+		"dataset": {setup: "echo b >data/raw/b.txt", registered: "data/raw"}, // an emptied original keeps its version
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

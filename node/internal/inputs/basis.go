@@ -67,7 +67,7 @@ func (b *basis) checkData(ctx context.Context) error {
 		case i < 0 || d.Hub != "" || d.Owner != b.experiment.User:
 		case s.Inputs[i].Tree != d.Current().Tree:
 			return changed(d.Path)
-		case !localdata.Shared(d.Path) && fsutil.IsDir(d.Path): // she may have deleted it after a sync
+		case !localdata.Shared(d.Path) && localdata.Holds(d.Path): // she may have deleted it after a sync
 			if err := b.compare(ctx, s.Inputs[i].Tree, d.Path); err != nil {
 				return err
 			}
