@@ -5,13 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
 	"slices"
 	"strings"
 
-	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/executor/lib/places"
 	"github.com/deveronica/cvlab/fsm"
@@ -37,82 +38,70 @@ func Own(runDir string, s *fsm.Spec) []fsm.OwnData {
 }
 
 // Populate links the entries that the submitter's directories have now.
-func (h OwnHook) Populate(_ context.Context, o hook.Request) (res hook.Result, _ error) {
+func (h OwnHook) Populate(ctx context.Context, o hook.Request) (res hook.Result, _ error) {
 	for _, own := range Own(o.Place.Real, &o.Spec) {
 		res.Set(hook.DownloadsVariable, h.Dirs.DownloadsFor(o.Job.Account))
-		i := slices.IndexFunc(o.Spec.Directories(), func(d fsm.Directory) bool { return d.Path == own.Path })
-		if i < 0 {
-			continue
-		}
-		m := merger{source: own.Path, reader: o.Job.Account, target: own.Path, at: filepath.Join(o.Place.Real, own.At)}
-		for _, in := range o.Spec.Inputs {
-			if lease := o.Trees[in.Tree]; in.IsCopy() && in.Path == own.Path && lease != nil {
-				m.copied = o.Spec.Directories()[i]
-				if m.source = lease.Dir; !lease.Original {
-					m.reader = nil
-				}
+		for _, d := range o.Spec.Directories() {
+			if d.Path != own.Path {
+				continue
 			}
-		}
-		if err := m.merge("."); err != nil {
-			return res, fmt.Errorf("link the entries of %s: %w", own.Path, err)
+			at := filepath.Join(o.Place.Real, own.At)
+			entries, err := h.list(ctx, o, d, at)
+			if err == nil {
+				err = merge(at, d.Path, entries)
+			}
+			if err != nil {
+				return res, fmt.Errorf("link the entries of %s: %w", own.Path, err)
+			}
 		}
 	}
 	return res, nil
 }
 
-// merger completes the directory at with links to the entries of target. The node reads these from
-// source, which may be a copy.
-type merger struct {
-	source, target, at string
-	reader             *account.Account
-	// copied is zero if the run uses the directory in place.
-	copied fsm.Directory
-}
-
-func (m merger) merge(dir string) error {
-	isDir, err := m.list(dir)
-	if err != nil {
-		return err
+// list returns the entries that the job will see in d, for each subdirectory that at has too.
+func (h OwnHook) list(ctx context.Context, o hook.Request, d fsm.Directory, at string) (map[string][]string, error) {
+	entries := map[string][]string{".": nil}
+	_ = filepath.WalkDir(at, func(name string, e fs.DirEntry, _ error) error { // at may be missing
+		if dir, ok := strings.CutPrefix(name, at+"/"); ok && e.IsDir() {
+			entries[dir] = nil
+		}
+		return nil
+	})
+	add := func(name string) bool {
+		if names, ok := entries[path.Dir(name)]; ok {
+			entries[path.Dir(name)] = append(names, path.Base(name))
+		}
+		return false
 	}
-	have, _ := os.ReadDir(filepath.Join(m.at, dir)) // it may be missing
-	for _, e := range have {
-		name := path.Join(dir, e.Name())
-		wasDir, isListed := isDir[name]
-		delete(isDir, name)
-		switch to, _ := os.Readlink(filepath.Join(m.at, name)); {
-		case e.IsDir() && wasDir:
-			err = errors.Join(err, m.merge(name))
-		case !isListed && to == filepath.Join(m.target, name): // deleted since the submission
-			err = errors.Join(err, os.Remove(filepath.Join(m.at, name)))
+	for _, in := range o.Spec.Inputs {
+		// Only the manifest will do, since the layer hides what this machine's directory has besides.
+		if in.IsCopy() && in.Path == d.Path && o.Trees[in.Tree] != nil {
+			entries["."] = slices.Collect(maps.Keys(d.Links))
+			_, err := h.Trees.FindPath(ctx, in.Tree, add)
+			return entries, err
 		}
 	}
-	for name := range isDir {
-		err = errors.Join(err, os.MkdirAll(filepath.Join(m.at, dir), 0o755), os.Symlink(filepath.Join(m.target, name), filepath.Join(m.at, name)))
+	return entries, o.Job.Account.Do(func() {
+		for dir := range entries {
+			entries[dir] = namesIn(filepath.Join(d.Path, dir))
+		}
+	})
+}
+
+// merge completes the directory at with links to the entries of target.
+func merge(at, target string, entries map[string][]string) (err error) {
+	for dir, names := range entries {
+		names = slices.DeleteFunc(names, func(name string) bool {
+			return name == ".git" || places.IsBytecode(name) || strings.HasPrefix(name, layout.OwnPrefix)
+		})
+		if len(names) > 0 {
+			err = errors.Join(err, os.MkdirAll(filepath.Join(at, dir), 0o755))
+		}
+		if len(names) > 0 || fsutil.IsDir(filepath.Join(at, dir)) {
+			err = errors.Join(err, linkEntries(filepath.Join(at, dir), filepath.Join(target, dir), names))
+		}
 	}
 	return err
-}
-
-// list returns the entries that the job will see in a directory of target, and whether each is a
-// directory.
-func (m merger) list(dir string) (map[string]bool, error) {
-	var entries []fs.DirEntry
-	err := m.reader.Try(func() (err error) { entries, err = os.ReadDir(filepath.Join(m.source, dir)); return err })
-	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission) {
-		return nil, err
-	}
-	isDir := map[string]bool{}
-	for _, e := range entries {
-		isLeftOut := dir == "." && len(m.copied.Only) > 0 && !slices.Contains(m.copied.Only, e.Name())
-		if !isLeftOut && e.Name() != ".git" && !places.IsCode(e.Name()) && !strings.HasPrefix(e.Name(), layout.OwnPrefix) {
-			isDir[path.Join(dir, e.Name())] = e.IsDir()
-		}
-	}
-	for name := range m.copied.Links {
-		if dir == "." {
-			isDir[name] = false
-		}
-	}
-	return isDir, nil
 }
 
 // Cleanup records which of the directories have results.

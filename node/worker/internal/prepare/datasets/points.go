@@ -180,16 +180,24 @@ func (v *provision) fillView(view, dir string, points []point) error {
 			return err
 		}
 	}
-	return linkEntries(view, dir)
+	return linkEntries(view, dir, namesIn(dir))
 }
 
-// linkEntries adds links to the entries of dir that view lacks, and removes those to entries that
-// are gone. dir may be missing.
-func linkEntries(view, dir string) error {
+// namesIn returns the entries of a directory, which may be missing.
+func namesIn(dir string) (names []string) {
 	entries, _ := os.ReadDir(dir) // the job could not read it either
-	missing := map[string]bool{}
 	for _, e := range entries {
-		missing[e.Name()] = e.Name() != viewsDir
+		names = append(names, e.Name())
+	}
+	return names
+}
+
+// linkEntries adds links to those of names, the entries of dir, that view lacks, and removes the
+// links to entries that are gone.
+func linkEntries(view, dir string, names []string) error {
+	missing := map[string]bool{}
+	for _, name := range names {
+		missing[name] = name != viewsDir
 	}
 	have, err := os.ReadDir(view)
 	if err != nil {

@@ -84,7 +84,7 @@ func linkOwnCache(view, own string, levels []string) error {
 		if err := os.MkdirAll(at, 0o755); err != nil {
 			return err
 		}
-		if err := linkEntries(at, from); err != nil {
+		if err := linkEntries(at, from, namesIn(from)); err != nil {
 			return err
 		}
 	}
