@@ -44,7 +44,7 @@ func ReadSeen(state string) (s Seen) {
 // IsBytecode reports whether a path is in one of Python's caches of compiled modules.
 func IsBytecode(path string) bool { return strings.Contains("/"+path+"/", "/__pycache__/") }
 
-// IsCode reports whether a file in a run's own data directory is a script, and so remains private.
+// IsCode reports whether a file in a run's own data directory is code, which is not put back.
 func IsCode(path string) bool { return IsBytecode(path) || cmdline.IsScript(path) }
 
 // housekeeping lists what libraries write into a home unasked: settings, debug logs, and caches that

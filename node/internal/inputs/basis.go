@@ -203,7 +203,8 @@ func (b *basis) checkSources(ctx context.Context) error {
 			isUnused := path.Ext(f.Path) == ".ipynb" || (path.Ext(f.Path) == ".py" && len(loaded) > 0 && !loaded[f.Path])
 			isFile := f.Link == "" && !strings.HasPrefix(f.Path, api.CodeOwnFiles) && path.Base(f.Path) != codepath.EmptyFile
 			local := filepath.Join(origin.Roots[0], f.Path)
-			if !isFile || (!isSource && !isData(f.Path)) || isUnused || b.written[local] {
+			isInput := isSource || isData(f.Path)
+			if !isFile || !isInput || isUnused || b.written[local] {
 				continue
 			}
 			if sum, _, err := fsutil.SHA256(local); err != nil || sum != f.SHA256 {

@@ -76,7 +76,10 @@ func (t *terminals) putBackAll(ctx context.Context, e *fsm.Experiment, report *f
 		return err
 	}
 	defer unlock()
-	if err := cmp.Or(b.checkSources(ctx), b.checkData(ctx)); err != nil {
+	if err := b.checkSources(ctx); err != nil {
+		return err
+	}
+	if err := b.checkData(ctx); err != nil {
 		return err
 	}
 	for i, w := range all {

@@ -97,10 +97,12 @@ func (f *finder) unprovided(d directory) []fsm.Directory {
 	_, isLinked := f.reach(d.local)
 	isOwn := !isLinked && f.isOwn(d.local)
 	restrictsByEntry := !follows && d.isData && !whole
+	isMixed := isOwn || (hasDataset && !partly)
+	followsByEntry := follows && hasLocalData
 	switch {
-	case follows && !hasLocalData && ((hasDataset && !partly) || isOwn):
+	case follows && isMixed && !hasLocalData:
 		return f.around(d, isOwn)
-	case hasDataset || partly || restrictsByEntry || (follows && hasLocalData):
+	case hasDataset || partly || restrictsByEntry || followsByEntry:
 		return f.unprovidedEntries(d, hasDataset || hasLocalData)
 	case follows && (d.mayBeEmpty || localdata.Holds(d.local)):
 		return f.withTargets(fsm.Directory{Path: d.local, Only: d.only()})
@@ -147,7 +149,9 @@ func (f *finder) around(d directory, isOwn bool) []fsm.Directory {
 	}
 	mayGetMore := slices.ContainsFunc(slices.Concat(d.below, d.written), isOtherData) && (d.mayBeEmpty || exists(d.local, ""))
 	// A run's own directory needs no copy while it has nothing else, unless a predecessor fills it.
-	if slices.ContainsFunc(rest, isInPlace) || (len(rest) == 0 && (!mayGetMore || (isOwn && !f.Waits))) {
+	mayBeFilled := mayGetMore && (!isOwn || f.Waits)
+	needsCopy := len(rest) > 0 || mayBeFilled
+	if !needsCopy || slices.ContainsFunc(rest, isInPlace) {
 		return rest
 	}
 	found := fsm.Directory{Path: d.local, Only: d.only()}

@@ -125,9 +125,15 @@ func (v *provision) placeBehind(link, dir string, points []point) error {
 	lacksRoom := func(pt point) bool {
 		_, isInCopy := v.inCopy(there(pt))
 		isClosed := v.o.InContainer() && closedToRuntime(there(pt)) != nil
-		hasPoint := pt.mounted() && fsutil.IsDir(there(pt))
-		mayGetPoint := isSubmitters && pt.noMount == nil
-		return !present(pt) && !isInCopy && (isClosed || (!hasPoint && (!mayGetPoint || os.MkdirAll(there(pt), 0o755) != nil)))
+		switch {
+		case present(pt), isInCopy:
+			return false
+		case isClosed:
+			return true
+		case isSubmitters && pt.noMount == nil:
+			return os.MkdirAll(there(pt), 0o755) != nil
+		}
+		return !pt.mounted() || !fsutil.IsDir(there(pt))
 	}
 	if !slices.ContainsFunc(points, lacksRoom) {
 		for _, pt := range points {
