@@ -216,7 +216,7 @@ func (c *Charts) takeoverOf(ctx context.Context, a *fsm.Attempt, o *opened, obse
 		return &fsm.Takeover{Loaded: true, Inferred: true}
 	case observed != nil && observed.Loaded:
 		return &fsm.Takeover{Loaded: true, At: cmp.Or(observed.At, at).UTC()}
-	case observed != nil && (a.Takeover == nil || !loaded || verdict == fsm.VerdictStartedOver): // without a verdict, values may refute it
+	case observed != nil && (a.Takeover == nil || !loaded): // the values may yet refute it
 		return &fsm.Takeover{At: at.UTC()}
 	case !loaded && isUndecided && verdict == "":
 		return nil
