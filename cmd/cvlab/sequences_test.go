@@ -25,7 +25,7 @@ const sequenceProject = `mkdir -p data/raw pretrained; printf 'data/\npretrained
 echo 1 >data/raw/a.txt; echo w >pretrained/backbone.pth; echo 'lr: 1' >local.yaml; echo BATCH=1 >.env
 echo 'SCALE = 1' >settings.py
 cat >train.py <<'P'
-import glob, os, sys
+import glob, os, pathlib, sys
 from settings import SCALE
 def read(name):
     return open(name).read().strip() if os.path.exists(name) else "none"
@@ -35,10 +35,15 @@ if not os.path.exists("data/processed"):
     open("data/processed/x.txt", "w").write(f"{SCALE}*{raw}")
 print("read", raw, read("data/processed/x.txt"), read("data/features.txt"), read("pretrained/backbone.pth"),
       read("local.yaml"), read(".env"), read(sys.argv[1]), os.environ.get("SEED"))
+print("read", sorted(name for _, _, names in os.walk("data") for name in names), sorted(pathlib.Path("data").rglob("*.txt")))
+print("read", sorted(os.popen("find data -type f")))
 P
 cat >prepare.py <<'P'
-import os, sys
+import os, shutil, sys
 open("data/features.txt", "w").write(f"{sys.argv[1]}:{sorted(os.listdir('data/raw'))}")
+shutil.rmtree("data/split", ignore_errors=True)
+os.mkdir("data/split")
+open("data/split/val.txt", "w").write(sys.argv[1])
 P
 `
 

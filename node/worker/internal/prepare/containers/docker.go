@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 
 	"github.com/deveronica/cvlab/executor/container"
 	"github.com/deveronica/cvlab/executor/docker"
@@ -34,18 +33,11 @@ func (h *Hook) wrapDocker(o hook.Request) (res hook.Result, err error) {
 	dir := layout.RealPath(o.StateDir)
 	script := fmt.Sprintf("#!/bin/sh\nexec %s supervise %s %s \"$@\"\n", cmdline.ShellWord(program), docker.Argument, cmdline.ShellWord(dir))
 	if err == nil {
-		err = layout.MakeStateDir(dir)
-	}
-	if err == nil {
-		err = os.WriteFile(filepath.Join(dir, "docker"), []byte(script), 0o700)
-	}
-	if err == nil {
-		err = layout.HandOver(dir, o.Job.Account)
+		err = res.AddCommand(o, "docker", script)
 	}
 	if err != nil {
 		return res, fmt.Errorf("write the run's docker command: %w", err)
 	}
-	res.Set("PATH", dir+string(filepath.ListSeparator)+search)
 	res.Set(docker.DirVariable, dir)
 	return res, nil
 }

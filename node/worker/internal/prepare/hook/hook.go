@@ -9,6 +9,8 @@ import (
 	"errors"
 	"log/slog"
 	"maps"
+	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -102,6 +104,19 @@ func (r *Result) Set(name, value string) {
 		r.Env = map[string]string{}
 	}
 	r.Env[name] = value
+}
+
+// AddCommand writes a script into the hook's state directory, and puts that first in the job's PATH.
+func (r *Result) AddCommand(o Request, name, script string) error {
+	dir := layout.RealPath(o.StateDir)
+	if err := layout.MakeStateDir(dir); err != nil {
+		return err
+	}
+	if err := os.WriteFile(filepath.Join(dir, name), []byte(script), 0o700); err != nil {
+		return err
+	}
+	r.Set("PATH", dir+string(filepath.ListSeparator)+EnvMap(o.Job.Env)["PATH"])
+	return layout.HandOver(dir, o.Job.Account)
 }
 
 // Declare adds places that are no layers.

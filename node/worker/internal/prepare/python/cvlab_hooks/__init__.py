@@ -1,12 +1,13 @@
 """The hooks that cvlab loads into every Python process of a run.
 
 They observe a training (see facts), apply the node's decision on how it continues (see resume), and
-adapt programs to a shared machine (see devices and ports). They start no threads, open no network
-connections, and draw no random numbers. An error in a hook is printed once and is otherwise
+adapt programs to a shared machine (see devices, links and ports). They start no threads, open no
+network connections, and draw no random numbers. An error in a hook is printed once and is otherwise
 ignored.
 
-This module, devices, imports, stacks, process, and invocation with its imports load at startup, so
-they import only what Python has already loaded. The others load with the library that they patch.
+This module, devices, imports, links, stacks, process, and invocation with its imports load at
+startup, so they import only what Python has already loaded. The others load with the library that
+they patch.
 """
 
 import os
@@ -158,6 +159,10 @@ def install() -> None:
             imports.redirect(origin.split("\n"), root)
     if sys.version_info < (3, 7):
         return
+    if origin and root:
+        with Guard("follow the links to your data"):
+            import_cached("links").adapt_os()
+            PATCHES.update(pathlib=("links", "adapt_pathlib"), shutil=("links", "adapt_shutil"))
     from . import process
 
     if process.facts_path:

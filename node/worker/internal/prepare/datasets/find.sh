@@ -1,0 +1,60 @@
+#!/bin/sh
+# This is a run's find. It treats the links to the submitter's directories as the directories that she
+# has there, since it would otherwise skip their files. cvlab_hooks/links.py does so for Python.
+
+find=$(PATH=${PATH#*"${0%/*}:"} && command -v find) || exit 127
+[ -n "$CVLAB_CODE_ORIGIN" ] || exec "$find" "$@"
+root=$(realpath -m -- "$CVLAB_CODE_ROOT")
+
+# stand_ins prints the links at or below a path that lead to their own place in the original tree.
+stand_ins() {
+	directory=$1 name=.
+	[ ! -h "$1" ] || directory=$(dirname -- "$1") name=${1##*/}
+	directory=$(realpath -m -- "$directory")
+	case $directory/ in "${root%/*}"/*) ;; *) return ;; esac
+	place=$(realpath -m --relative-to="$root" -- "$directory")/$name
+	printf '%s\n' "$CVLAB_CODE_ORIGIN" | while IFS= read -r origin; do
+		original=$(realpath -ms -- "$origin/$place")
+		"$find" "$1" -xdev -type l -printf '%p\n%P\n%l\n' 2>/dev/null |
+			while IFS= read -r link && IFS= read -r below && IFS= read -r target; do
+				[ "$target" != "$original${below:+/$below}" ] || [ -h "$target" ] || printf '%s\n' "$link"
+			done
+	done
+}
+
+count=0
+links=
+for start; do
+	case $start in -* | '(' | '!') break ;; esac
+	count=$((count + 1))
+	found=$(stand_ins "$start")
+	[ ! -h "$start" ] || [ "$found" = "$start" ] || exec "$find" "$@"
+	[ "$found" = "$start" ] || [ -z "$found" ] || links="$links$found
+"
+done
+case $count:${1-} in
+0:-[HLPDO]* | 0:--*) exec "$find" "$@" ;;
+0:*) exec "$0" . "$@" ;;
+esac
+
+# With -L, find cannot test for links, and these options would take it into the user's own.
+case " $* " in
+*' -type l '* | *' -xtype '* | *' -lname '* | *' -depth '* | *' -delete '* | *' -mindepth '[2-9]*) links= ;;
+esac
+[ -n "$links" ] || exec "$find" -H "$@"
+
+# This inserts a test after the starting points, which keeps -L out of all other links.
+for word; do
+	shift
+	set -- "$@" "$word"
+	count=$((count - 1))
+	[ "$count" = 0 ] || continue
+	set -- "$@" -nowarn '(' -xtype l
+	while IFS= read -r link; do
+		[ ! -d "$link" ] || set -- "$@" ! -samefile "$link"
+	done <<-LINKS
+		$links
+	LINKS
+	set -- "$@" -prune ')' , -true
+done
+exec "$find" -L "$@"
