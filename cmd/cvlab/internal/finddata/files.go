@@ -170,7 +170,7 @@ func (f *finder) wholeDirectory(ctx context.Context, local string, r role) bool 
 	files, bytes, isComplete := f.list(local)
 	hasCheckpoints := slices.ContainsFunc(files, isCheckpoint)
 	isData := !isComplete || (len(files) > fewFiles && bytes > manyBytes && !hasCheckpoints)
-	if r == unclear && len(files) > 0 && (hasCheckpoints || looksLikeOutput(local)) {
+	if r == unclear && len(files) > 0 && (hasCheckpoints || f.program.looksLikeOutput(local)) {
 		isInput, answered := f.ask(local)
 		if !isInput && (answered || isData || hasCheckpoints) {
 			f.leave(local, fsm.LeftOutput, !answered)
@@ -245,7 +245,7 @@ func (f *finder) admits(local string, r role) bool {
 	case !isArgument && !isProjectEnv && ship.HasCredentials(local):
 		f.leave(local, fsm.LeftCredential, true)
 		return false
-	case r == input || !looksLikeOutput(local):
+	case r == input || !f.program.looksLikeOutput(local):
 		return true
 	}
 	isInput, answered := f.ask(local)
@@ -313,6 +313,25 @@ func (f *finder) outsideFiles(mentions []pathref.PathMention) {
 			f.visit(directory{reached: ship.OnMachines(local), local: local, below: []string{""}})
 		}
 	}
+}
+
+// unreachable returns the value of Result.Unreachable. An absolute path in the command may replace
+// the relative one, and a source may mean a path from its own directory.
+func (f *finder) unreachable(mentions []pathref.PathMention) string {
+	for _, far := range f.Code.TooFar {
+		local := filepath.Join(f.Code.Start(), far)
+		isReplaced := slices.ContainsFunc(mentions, func(m pathref.PathMention) bool { return subpath.Within(f.localOf(m), local) })
+		isMeant := func(u use) bool {
+			fromSource := filepath.Join(f.Code.Root(), path.Dir(u.source.Name), far)
+			meansOther := fromSource != local && exists(fromSource, "")
+			isUsed := u.source.Name == "" || (!isReplaced && !meansOther)
+			return isUsed && u.up == strings.Count(far, "../") && u.above == ""
+		}
+		if slices.ContainsFunc(f.program.uses[path.Base(far)], isMeant) {
+			return far
+		}
+	}
+	return ""
 }
 
 // isUsersFile reports whether a path is a file, but not software or a setting of the account or machine.

@@ -17,7 +17,7 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// describe lists the inputs that were found: +shipped, data[only]~omitted, file!, local? and -left.
+// describe lists the inputs that were found: +shipped, data[only]~omitted, file!, local?, ^unreachable and -left.
 func describe(found Result, code *ship.Snapshot, home string) string {
 	var all []string
 	for _, name := range slices.Sorted(slices.Values(code.Named)) {
@@ -41,6 +41,9 @@ func describe(found Result, code *ship.Snapshot, home string) string {
 	}
 	for _, dir := range found.LocalData {
 		all = append(all, dir+"?")
+	}
+	if found.Unreachable != "" {
+		all = append(all, "^"+found.Unreachable)
 	}
 	for _, left := range found.Left {
 		all = append(all, "-"+left.Name)
@@ -82,6 +85,9 @@ func TestWhatFollowsFromAMachine(t *testing.T) {
 		"environment":            {files: "p/env/pyvenv.cfg p/env/bin/python", ignored: "env", args: "env/bin/python", linked: "env"},
 		"outside":                {files: "w/a.pth w/b.pth w/c.pth .bashrc", script: "load('@/w/b.pth')\nsave(x, '@/w/c.pth')", args: "--ckpt ~/w/a.pth ~/.bashrc /etc/passwd", want: "@/w/a.pth! @/w/b.pth! -@/w/c.pth"},
 		"beside":                 {files: "other/a/best.pt other/a/last.pt", args: "--ckpt ../other/a/best.pt", want: "@/other/a/best.pt!"},
+		"too far up":             {files: "w/a.pth", script: `exists("../../HOME/w/a.pth")`, want: "^../../HOME"},
+		"too far, but replaced":  {files: "w/a.pth", script: `default="../../HOME/w/a.pth"`, args: "--init @/w/a.pth", want: "@/w/a.pth!"},
+		"too far, but unused":    {files: "w/a.pth", texts: texts{"other.py": `load("../../HOME/w/a.pth") # __main__`}},
 		"without its siblings":   {files: old, ignored: "runs", args: "--ckpt runs/a/best.pt --name b", want: "+runs/a/best.pt"},
 		"tested by a script":     {files: old, ignored: "runs", args: "job.sh", texts: texts{"job.sh": "[ -f runs/a/last.pt ] && a=runs/a/last.pt\nfit runs/b/best.pt $a"}, want: "+runs/b/best.pt -runs/a/last.pt"},
 		"a run's directory":      {files: old, ignored: "runs", args: "--resume runs/a", want: "+runs/a/"},
@@ -133,10 +139,13 @@ func TestWhatFollowsFromAMachine(t *testing.T) {
 				p.texts[".gitignore"] = strings.ReplaceAll(c.ignored, " ", "\n")
 			}
 			maps.Copy(p.texts, c.texts)
+			for name, text := range p.texts {
+				p.texts[name] = strings.ReplaceAll(text, "HOME", filepath.Base(home))
+			}
 			p.OnMachine = true
 			p.Waits = c.waits
 			found, code := p.find(t, home)
-			if got := describe(found, code, home); got != c.want {
+			if got := describe(found, code, home); got != strings.ReplaceAll(c.want, "HOME", filepath.Base(home)) {
 				t.Errorf("got %q, want %q", got, c.want)
 			}
 			if c.linked != "" && !slices.ContainsFunc(code.Files, func(f api.CodeFile) bool { return f.Link == filepath.Join(code.Root(), c.linked) }) {

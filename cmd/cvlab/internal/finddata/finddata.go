@@ -62,6 +62,8 @@ type Result struct {
 	Missed []string
 	// Undecided lists the datasets that were all added because the run may read any of them.
 	Undecided []*Dataset
+	// Unreachable is a relative path of the program that no run can follow, or "".
+	Unreachable string
 }
 
 type finder struct {
@@ -123,6 +125,10 @@ func Find(ctx context.Context, s Submission, registered []Dataset) Result {
 		f.visit(directory{reached: f.Code.Relative(local), local: local, below: []string{""}})
 	}
 	f.settle()
+	if s.Code != nil {
+		f.noteLinked(s.Code.Places())
+		f.Unreachable = f.unreachable(mentions)
+	}
 	return f.Result
 }
 

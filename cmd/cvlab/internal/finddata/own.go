@@ -45,17 +45,32 @@ func (f *finder) linkMissingData(ctx context.Context) (missing []string) {
 // noteOwn sets Own, and returns places with those of its directories that predecessors may fill.
 func (f *finder) noteOwn(places []ship.Place, missing []string) []ship.Place {
 	for _, local := range slices.Concat(f.Code.DataDirectories(), missing) {
-		if dataset, _ := f.datasetOf(local); dataset != nil || len(f.Own) == maxDirectories {
-			continue
-		}
-		reached, _ := f.Code.Reach(local)
-		name, _ := filepath.Rel(f.Code.Root(), local) // both are absolute
-		f.Own = append(f.Own, fsm.OwnData{Path: reached, At: path.Join("code", filepath.ToSlash(name))})
-		if f.Waits && !slices.ContainsFunc(places, func(p ship.Place) bool { return p.Local == local }) {
+		if f.addOwn(local) && f.Waits && !slices.ContainsFunc(places, func(p ship.Place) bool { return p.Local == local }) {
 			places = append(places, ship.Place{Path: f.Code.Relative(local), Local: local})
 		}
 	}
 	return places
+}
+
+// noteLinked adds the other links to Directories to Own, since a run may replace them with directories.
+func (f *finder) noteLinked(places []ship.Place) {
+	for _, p := range places {
+		reached, isLinked := f.Code.Reach(p.Local)
+		isWhole := func(d fsm.Directory) bool { return d.Path == reached && !d.File }
+		if isLinked && !f.isOwn(reached) && !f.Code.IsFarAbove(p.Local) && slices.ContainsFunc(f.Directories, isWhole) {
+			f.addOwn(p.Local)
+		}
+	}
+}
+
+func (f *finder) addOwn(local string) (isAdded bool) {
+	if dataset, _ := f.datasetOf(local); dataset != nil || len(f.Own) == maxDirectories {
+		return false
+	}
+	reached, _ := f.Code.Reach(local)
+	name, _ := filepath.Rel(f.Code.Root(), local) // both are absolute
+	f.Own = append(f.Own, fsm.OwnData{Path: reached, At: path.Join("code", filepath.ToSlash(name))})
+	return true
 }
 
 func (f *finder) isOwn(local string) bool {

@@ -19,6 +19,8 @@ import (
 // what is in doubt, or a training would get the old checkpoint that the evaluation beside it loads.
 type program struct {
 	sources []*source
+	// start is the directory in which shipped code starts, with slashes, or "".
+	start string
 	// uses holds the occurrences of each component of a path.
 	uses map[string][]use
 	// imports and words hold the words of its import statements, and of all its text.
@@ -87,6 +89,7 @@ func (f *finder) readProgram() {
 	if f.Code == nil {
 		return
 	}
+	p.start = filepath.ToSlash(f.Code.Start())
 	rest := f.Code.Sources()
 	packages := map[string]bool{}
 	for _, s := range rest {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/cluster/runs/saves"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/fsm/spec/pathref"
 )
 
@@ -64,18 +65,16 @@ func isOutputName(name string) bool { return pathref.IsOutput(stemOf(name) + "="
 
 // isCheckpoint reports whether a file is named like what a training saves.
 func isCheckpoint(local string) bool {
-	name := lastTwo(local)
+	name := path.Join(filepath.Base(filepath.Dir(local)), filepath.Base(local)) // what lies above says nothing
 	return saves.IsNamedSave(name) || (saves.IsCheckpoint(name) && saves.IsBest(name))
 }
 
-// looksLikeOutput reports whether an earlier training may have written a path.
-func looksLikeOutput(local string) bool {
-	return isCheckpoint(local) || slices.ContainsFunc(strings.Split(lastTwo(local), "/"), isOutputName)
-}
-
-// lastTwo returns the end of a path. What lies above says nothing about it.
-func lastTwo(local string) string {
-	return path.Join(filepath.Base(filepath.Dir(local)), filepath.Base(local))
+// looksLikeOutput reports whether an earlier training may have written a path. The name of the project
+// itself, such as experiments, is no evidence.
+func (p *program) looksLikeOutput(local string) bool {
+	parent := filepath.Dir(local)
+	isInOutputs := isOutputName(filepath.Base(parent)) && !subpath.Within(p.start, filepath.ToSlash(parent))
+	return isCheckpoint(local) || isOutputName(filepath.Base(local)) || isInOutputs
 }
 
 // usesOf returns the occurrences of a path's name that may mean it.
@@ -105,7 +104,7 @@ func (p *program) roleOf(local string, isDir bool, uses []use) role {
 		isUpdated = isUpdated || a == reads|writes
 	}
 	switch {
-	case isWritten && !isOnlyRead && (!isUpdated || looksLikeOutput(local)): // a cache follows
+	case isWritten && !isOnlyRead && (!isUpdated || p.looksLikeOutput(local)): // a cache follows
 		return output
 	case isOnlyRead && !isWritten && (!isDir || !isOutputName(local)):
 		return input

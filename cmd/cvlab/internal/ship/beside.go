@@ -1,8 +1,6 @@
 package ship
 
 import (
-	"errors"
-	"fmt"
 	"os"
 	"path"
 	"path/filepath"
@@ -59,13 +57,9 @@ func (s *Snapshot) referencesAbove(words []string) []string {
 	return slices.DeleteFunc(slices.Compact(found), func(name string) bool { return names([]string{s.start}, name) })
 }
 
-// ErrTooFar means that runs would lack an input.
-var ErrTooFar = errors.New("runs cannot follow a relative path this far out of the project")
-
 // beside makes the referenced siblings of the tree and of its parent available to runs. A data
-// directory is linked even if it does not exist yet, so that runs share their downloads. It returns
-// ErrTooFar if one of words names something further up.
-func (s *Snapshot) beside(above, words []string) error {
+// directory is linked even if it does not exist yet, so that runs share their downloads.
+func (s *Snapshot) beside(above []string) {
 	for _, ref := range above {
 		at := s.local(ref)
 		_, err := os.Stat(at)
@@ -82,14 +76,10 @@ func (s *Snapshot) beside(above, words []string) error {
 			s.link(path.Join(codepath.BesideDir, name), filepath.ToSlash(at))
 		case codepath.MayBeAbove(further) && at != filepath.Dir(s.dir): // that would make the project follow as data
 			s.link(path.Join(codepath.AboveDir, further), filepath.ToSlash(at))
-		case err != nil:
-		case names(words, ref):
-			return fmt.Errorf("%w: write %s instead of %s", ErrTooFar, at, s.Relative(at))
-		default:
-			s.note("%v: if the program reads %s, write %s instead", ErrTooFar, s.Relative(at), at)
+		case err == nil:
+			s.TooFar = append(s.TooFar, path.Join(relative(s.Start(), s.dir), ref))
 		}
 	}
-	return nil
 }
 
 // IsFarAbove reports whether a path is outside the parent of the tree.

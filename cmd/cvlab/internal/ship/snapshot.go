@@ -34,6 +34,9 @@ type Snapshot struct {
 	// Named lists the paths that are shipped only because something names them, relative to the
 	// start directory.
 	Named []string
+	// TooFar lists existing paths that something names, relative to the start directory, and that runs
+	// cannot follow.
+	TooFar []string
 	// withheld lists the files that are not shipped because they contain credentials.
 	withheld []string
 	// registered maps the directories that are datasets to whether they would otherwise be shipped.
@@ -112,9 +115,7 @@ func Take(ctx context.Context, t Tree) (*Snapshot, error) {
 	}
 	s.linkDatasets()
 	s.withhold(named)
-	if err := s.beside(above, mentioned); err != nil {
-		return nil, err
-	}
+	s.beside(above)
 	if err := s.emptyDirectories(ctx); err != nil {
 		return nil, err
 	}

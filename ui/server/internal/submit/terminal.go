@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/lib/codepath"
 	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
@@ -81,7 +80,7 @@ func validDirectories(all []fsm.Directory) bool {
 
 func validOwn(all []fsm.OwnData) bool {
 	isMalformed := func(own fsm.OwnData) bool {
-		return !isAbsolute(own.Path) || !isRelative(own.At) || !codepath.IsDataName(path.Base(own.At))
+		return !isAbsolute(own.Path) || !isRelative(own.At)
 	}
 	return len(all) <= maxDirectories && !slices.ContainsFunc(all, isMalformed)
 }

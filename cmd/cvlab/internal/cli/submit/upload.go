@@ -51,7 +51,7 @@ func (u upload) take(ctx context.Context, ios *term.IO) (*ship.Snapshot, string,
 	if t, ok := u.widest(ctx); ok {
 		if s, err = u.takeWidest(ctx, t); err == nil {
 			dir = t.Dir
-		} else if ctx.Err() != nil || errors.Is(err, ship.ErrTooFar) {
+		} else if ctx.Err() != nil {
 			return nil, "", err
 		} else {
 			dir = u.fallback(t)
@@ -64,7 +64,7 @@ func (u upload) take(ctx context.Context, ios *term.IO) (*ship.Snapshot, string,
 	}
 	if s == nil && dir != "" {
 		if s, err = ship.Take(ctx, u.tree(ctx, dir, "")); err != nil {
-			if u.dir != "" || errors.Is(err, ship.ErrTooFar) {
+			if u.dir != "" {
 				return nil, "", err
 			}
 			fmt.Fprintf(ios.Stderr, "warning: cannot upload it either: %s\n", term.PlainLines(err.Error()))
@@ -72,6 +72,10 @@ func (u upload) take(ctx context.Context, ios *term.IO) (*ship.Snapshot, string,
 	}
 	if s == nil {
 		u.data.search(ctx, nil, u.command)
+	}
+	if far := u.data.found.Unreachable; s != nil && far != "" {
+		return nil, "", errors.Join(fmt.Errorf("runs cannot follow a relative path this far out of the project: write %s instead of %s, "+
+			"or pass --local-data none to run without unregistered data", filepath.Join(s.Start(), far), far), s.Close())
 	}
 	warnOfDocker(ios, u.command)
 	return s, dir, nil
