@@ -39,6 +39,9 @@ type Inputs struct {
 	// it is the result of Deleted, and the absence of any other file means nothing.
 	Gone    []string `json:"gone,omitempty"`
 	Cleaned bool     `json:"cleaned,omitempty"`
+	// Rebuilt lists the supplied links that have been replaced with directories. Until Cleaned is set,
+	// it has only those of earlier attempts.
+	Rebuilt []string `json:"rebuilt,omitempty"`
 }
 
 // Origin says where an input came from.

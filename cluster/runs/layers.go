@@ -1,8 +1,12 @@
 package runs
 
 import (
+	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
+	"io/fs"
 	"maps"
 	"path"
 	"strings"
@@ -37,7 +41,8 @@ const SourcesFile = InputsFile + "-sources"
 const MaxLayers = 256 << 20
 
 // Layers tells the next attempt which of a run's files belong into which dataset, and what was
-// deleted there. The keys identify the datasets in all attempts.
+// deleted there. The keys identify the datasets in all attempts. It also has the deletions in the
+// run's fsm.OwnData.
 type Layers map[string]Layer
 
 // Layer describes the changes to one dataset.
@@ -59,6 +64,26 @@ func ParseLayers(data []byte) (all Layers) {
 	return all
 }
 
+// RemovedIn returns the deletions of the layer that a run keeps in a directory. It has none if they
+// are unknown or Unsafe.
+func RemovedIn(ctx context.Context, open func(context.Context, Ref, string) (*Reader, error), run Ref, kept string) (Layer, error) {
+	file, err := open(ctx, run, LayersFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		return Layer{}, nil
+	} else if err != nil {
+		return Layer{}, err
+	}
+	defer file.Close()
+	text, err := io.ReadAll(io.LimitReader(file, MaxLayers))
+	for _, layer := range ParseLayers(text) {
+		if layer.Kept == kept && !layer.Unsafe {
+			maps.DeleteFunc(layer.Removed, func(name string, _ bool) bool { return !fs.ValidPath(name) })
+			return layer, err
+		}
+	}
+	return Layer{}, err
+}
+
 // Equal reports whether two layers have the same description.
 func (l Layer) Equal(other Layer) bool {
 	return l.Kept == other.Kept && l.Unsafe == other.Unsafe && maps.Equal(l.Removed, other.Removed)
@@ -71,5 +96,5 @@ func (l Layer) Hides(name string) bool {
 			return true
 		}
 	}
-	return false
+	return l.Removed["."]
 }

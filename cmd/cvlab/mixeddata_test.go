@@ -4,6 +4,7 @@ package main
 
 import (
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -16,6 +17,7 @@ func TestMixedDataBehavesAsOnASharedDisk(t *testing.T) {
 	t.Parallel()
 	for name, check := range map[string]func(viewLab){
 		"code": viewLab.besideCode, "dataset": viewLab.besideDataset, "links": viewLab.behindLinks, "none": viewLab.withoutFollowing,
+		"rebuilt": viewLab.rebuilding,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -52,9 +54,38 @@ echo 'echo read $(cat data/chars/train.bin data/chars/meta.txt)' >train.sh`)
 		l.sh("echo 'ls data/cache.bin; cat data/chars/train.bin' >next.sh; run -f --device m3 --after "+word(id)+" -- sh next.sh", "data/cache.bin\nedited"+machine)
 	}
 
+	id := l.whileRunning("--device m1", "cat data/chars/train.bin >data/cache.bin", "", "rm data/chars/train.bin")
+	l.sh("cvlab wait "+word(id)+"; cvlab show "+word(id)+"; test ! -e data/cache.bin", "data/chars has changed")
+
 	// A program may take the directory for a finished download.
 	l.sh(`rm -r data; echo data/ >.gitignore; echo '[ -d data ] && echo found || { mkdir data; echo 1 >data/a; }' >get.sh
 run -f --device m2 -- sh get.sh; cat data/a; run -f --device m3 -- sh get.sh`, "1\n", "found")
+}
+
+// rebuilding splits its data anew. A mixture of two splits would have training images in the other.
+func (l viewLab) rebuilding() {
+	l.own(`echo l >data/labels.csv; printf 'data/*\n!data/labels.csv\nimages\n' >.gitignore; mkdir images; (cd images; touch $(seq -f %g.png 1000))
+echo 'eval "rm -rf $1"; d=${1%/[*]}; shift; mkdir -p $d; for f; do echo new >$d/$f; done' >split.sh
+echo 'echo has $(ls $1 | head -5) $(cat $1/a).' >list.sh`)
+	for _, c := range []struct{ setup, removed, machine string }{
+		{"true", "data/val", "m1"},
+		{"true", "data/val", "m2"},
+		{"true", "data/val/*", "m2"},
+		{"true", "images", "m1"},
+		{"rm -r data/*; echo data/ >.gitignore", "data/val", "m2"},
+		{"rm -r data/*", "data", "m1"},
+	} {
+		dir := strings.TrimSuffix(c.removed, "/*")
+		l.own(c.setup + "; mkdir -p " + dir + "; echo old | tee " + dir + "/a " + dir + "/b")
+		before := l.sh("sh list.sh " + dir)
+		split := "run -f --device " + c.machine + " -- sh -e split.sh '" + c.removed + "' "
+		id := l.first(l.sh(split+"a c; sh list.sh "+dir, before))
+		l.sh("cvlab show "+word(id), "rebuilt "+l.local+"/project/"+dir+",")
+		l.sh("run -f --device m1 --after "+word(id)+" -- sh list.sh "+dir, "has a c new.")
+		if dir != "images" { // nothing is left over this time
+			l.sh(split+"a b c; sh list.sh "+dir+"; rm "+dir+"/c", "has a b c new.")
+		}
+	}
 }
 
 func (l viewLab) besideDataset() {
@@ -90,6 +121,8 @@ echo ~/disk/coco/a >data/list; echo 'cat data/coco/a $(cat data/list); echo 1 >d
 		l.sh("cd ~/deep/p; run -f --device "+machine+" -- sh job.sh ../../disk/coco/a", "backbone\nimage\n")
 	}
 	l.sh("cd ~/deep/p/q; ! run -- sh job.sh ../../../disk/coco/a", "write "+l.local+"/disk instead of ../../../disk")
+	l.sh(`cd ~/deep/p/q; echo 'cat ${1:-"../../../weights/b.pth"} || true' >job.sh; ! run -- sh job.sh`, "instead of ../../../weights")
+	l.sh("cd ~/deep/p/q; run -f --device m2 -- sh job.sh ~/weights/b.pth", "backbone")
 }
 
 // withoutFollowing has no directory to put files back into, like a submission from a laptop.

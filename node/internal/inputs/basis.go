@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"maps"
+	"os"
 	"path"
 	"path/filepath"
 	"slices"
@@ -42,6 +43,10 @@ type basis struct {
 	// intact is filled with the directories and the written files of the run's copies, and tells
 	// whether the submitter still has them.
 	intact map[string]bool
+	// hasSurplus is set if she has files that the run has deleted, and rebuilt lists the directories
+	// that are therefore not put back.
+	hasSurplus bool
+	rebuilt    []string
 }
 
 func changed(name string) error { return declined(message.New("terminal.data_changed", "path", name)) }
@@ -120,7 +125,8 @@ func (b *basis) checkInPlace(all []fsm.Directory, a *fsm.Attempt) error {
 			case e == nil || b.written[name] || places.IsCode(name):
 			case isSkipped && e.IsDir():
 				return fs.SkipDir
-			case !isSkipped && e.Type().IsRegular() && wasEdited(name, a.StartedAt):
+			case isSkipped:
+			case e.Type().IsRegular() && wasEdited(name, a.StartedAt), e.IsDir() && hasLostEntry(name, a.StartedAt):
 				return changed(name)
 			}
 			return nil
@@ -141,6 +147,18 @@ func wasEdited(name string, since time.Time) bool {
 	}
 	modified := time.Unix(x.Mtime.Sec, int64(x.Mtime.Nsec))
 	return modified.After(since) && !modified.Before(time.Unix(x.Btime.Sec, int64(x.Btime.Nsec)))
+}
+
+// hasLostEntry reports whether a directory has changed after a time, and no new entry explains that.
+func hasLostEntry(dir string, since time.Time) bool {
+	var st unix.Stat_t
+	if unix.Lstat(dir, &st) != nil || !time.Unix(st.Mtim.Unix()).After(since) {
+		return false
+	}
+	entries, _ := os.ReadDir(dir) // the run could not read it either
+	return !slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
+		return unix.Lstat(path.Join(dir, e.Name()), &st) == nil && time.Unix(st.Ctim.Unix()).After(since)
+	})
 }
 
 // compareOwn fills intact for the files of a run's own data, which has no tree. Since the run may

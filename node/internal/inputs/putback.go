@@ -6,6 +6,7 @@ import (
 	"errors"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
@@ -87,6 +88,11 @@ func (t *terminals) putBackAll(ctx context.Context, e *fsm.Experiment, report *f
 			return err
 		}
 	}
+	if len(b.rebuilt) > 0 {
+		report.Reason = message.New("terminal.rebuilt", "paths", message.Clip(strings.Join(b.rebuilt, ", "), 500))
+	} else if b.hasSurplus {
+		report.Reason = cmp.Or(report.Reason, message.New("terminal.removed"))
+	}
 	return nil
 }
 
@@ -95,6 +101,10 @@ func declined(why message.Message) error { return (&message.Error{Message: why})
 // deliver puts the files of w into their directory.
 func (b *basis) deliver(ctx context.Context, w fsm.Written, files []runfiles.WrittenFile, report *fsm.ReportPutBack) error {
 	d := &delivery{source: b.opts.Runs, owner: b.owner, dir: w.Destination(b.view().Spec(b.experiment)), experiment: b.experiment.ID, intact: b.intact}
+	files, err := b.withoutRebuilt(ctx, w, d.dir, files)
+	if err != nil {
+		return err
+	}
 	if w.Tree == "" {
 		if err := b.compareOwn(d.dir, files); err != nil {
 			return err
@@ -106,13 +116,10 @@ func (b *basis) deliver(ctx context.Context, w fsm.Written, files []runfiles.Wri
 		d.dir = path.Dir(d.dir)
 	}
 	// The transfer may take long, so the sources are compared after it too.
-	err := d.put(ctx, d.unitsOf(files), func() error { return b.checkSources(ctx) })
+	err = d.put(ctx, d.unitsOf(files), func() error { return b.checkSources(ctx) })
 	report.Changed = report.Changed || d.changed
 	if d.left != "" {
 		report.Reason = cmp.Or(report.Reason, message.New("terminal.data_changed", "path", d.left))
-	}
-	if w.Removed {
-		report.Reason = cmp.Or(report.Reason, message.New("terminal.removed"))
 	}
 	return err
 }

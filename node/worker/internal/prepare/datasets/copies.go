@@ -52,7 +52,6 @@ func (v *provision) provideDirectories(ctx context.Context) error {
 }
 
 // replaceEmpty gives the run its own directory instead of a copy without files, which needs no layer.
-// It reports whether it has.
 func (v *provision) replaceEmpty(in fsm.Input) (isReplaced bool) {
 	tree := v.h.Replica.View().Tree(in.Tree)
 	hasLinks := slices.ContainsFunc(v.o.Spec.Directories(), func(d fsm.Directory) bool { return len(d.Links) > 0 })

@@ -13,17 +13,18 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
-	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/executor/lib/places"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node/worker/internal/outcome"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 )
 
-// OwnHook handles the fsm.OwnData of a run. It must precede the hook that lists and removes the run's
-// inputs.
-type OwnHook struct{ *hook.Node }
+// OwnHook completes the fsm.OwnData of a run. It must precede the hook that lists the run's inputs.
+type OwnHook struct {
+	*hook.Node
+	// IsRemoved reports whether a predecessor has deleted a path in one of them.
+	IsRemoved func(own fsm.OwnData, name string) bool
+}
 
 // Name implements hook.Hook.
 func (OwnHook) Name() string { return "own" }
@@ -48,7 +49,7 @@ func (h OwnHook) Populate(ctx context.Context, o hook.Request) (res hook.Result,
 			at := filepath.Join(o.Place.Real, own.At)
 			entries, err := h.list(ctx, o, d, at)
 			if err == nil {
-				err = merge(at, d.Path, entries)
+				err = merge(at, d.Path, entries, func(name string) bool { return h.IsRemoved(own, name) })
 			}
 			if err != nil {
 				return res, fmt.Errorf("link the entries of %s: %w", own.Path, err)
@@ -89,10 +90,10 @@ func (h OwnHook) list(ctx context.Context, o hook.Request, d fsm.Directory, at s
 }
 
 // merge completes the directory at with links to the entries of target.
-func merge(at, target string, entries map[string][]string) (err error) {
+func merge(at, target string, entries map[string][]string, isRemoved func(string) bool) (err error) {
 	for dir, names := range entries {
 		names = slices.DeleteFunc(names, func(name string) bool {
-			return name == ".git" || places.IsBytecode(name) || strings.HasPrefix(name, layout.OwnPrefix)
+			return name == ".git" || places.IsBytecode(name) || strings.HasPrefix(name, layout.OwnPrefix) || isRemoved(path.Join(dir, name))
 		})
 		if len(names) > 0 {
 			err = errors.Join(err, os.MkdirAll(filepath.Join(at, dir), 0o755))
@@ -102,33 +103,4 @@ func merge(at, target string, entries map[string][]string) (err error) {
 		}
 	}
 	return err
-}
-
-// Cleanup records which of the directories have results.
-func (h OwnHook) Cleanup(_ context.Context, e hook.Ended) error {
-	if e.Spec == nil || e.Attempt == nil {
-		return nil
-	}
-	var written []fsm.Written
-	for _, own := range Own(e.RunDir, e.Spec) {
-		w := fsm.Written{Kept: own.At}
-		isWorthIt := false
-		// What cannot be read is not among the results either.
-		_ = filepath.WalkDir(filepath.Join(e.RunDir, own.At), func(name string, d fs.DirEntry, _ error) error {
-			if d != nil && !d.IsDir() && !places.IsCode(name) && !localdata.IsVolatile(d.Name()) {
-				isWorthIt = true
-				if d.Type().IsRegular() {
-					w.Files++
-				}
-			}
-			return nil
-		})
-		if isWorthIt {
-			written = append(written, w)
-		}
-	}
-	if len(written) == 0 {
-		return nil
-	}
-	return h.Remark(e.Attempt, func(r *outcome.Remarks) { r.Written = append(r.Written, written...) })
 }

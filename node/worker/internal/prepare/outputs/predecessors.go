@@ -4,15 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
-	"maps"
 	"os"
 	"path"
 	"slices"
 
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/lib/places"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/code"
@@ -28,6 +27,13 @@ type Predecessors struct {
 	*hook.Node
 	Source code.Earlier
 	layers runs.Layers
+	// removed has their deletions in the run's own data.
+	removed map[fsm.OwnData][]runs.Layer
+}
+
+// HaveRemoved implements datasets.OwnHook.IsRemoved.
+func (h *Predecessors) HaveRemoved(own fsm.OwnData, name string) bool {
+	return slices.ContainsFunc(h.removed[own], func(l runs.Layer) bool { return l.Hides(name) })
 }
 
 // Name implements hook.Hook.
@@ -78,7 +84,7 @@ func (h *Predecessors) wayOf(v fsm.View, o hook.Request, e *fsm.Experiment, w fs
 	for _, own := range datasets.Own(o.Place.Real, &o.Spec) {
 		hasOlderCode := o.Spec.Code == from.Code || o.Experiment.CreatedAt.Before(e.EndedAt)
 		if own.Path == dir && (isUnreturned || (hasOlderCode && e.HasFiles())) {
-			return func(ctx context.Context) error { return h.bringOwn(ctx, o, a, w, own.At, isUnreturned) }
+			return func(ctx context.Context) error { return h.bringOwn(ctx, o, a, w, own, isUnreturned) }
 		}
 	}
 	for _, p := range datasets.Places(&o.Spec) {
@@ -88,31 +94,51 @@ func (h *Predecessors) wayOf(v fsm.View, o hook.Request, e *fsm.Experiment, w fs
 		isSameVersion := p.Tree == w.Tree || !slices.Contains(o.Spec.BuildsOn, e.ID)
 		isSameDataset := dir == "" && in.Dataset == inputOf(from, w.Tree).Dataset && isSameVersion
 		if (in.IsCopy() && isSameCopy) || (!in.IsCopy() && isSameDataset) {
-			return func(ctx context.Context) error { return h.bring(ctx, o, a, w, p.Name) }
+			return func(ctx context.Context) error { return h.bring(ctx, o, a, w, p) }
 		}
 	}
 	return nil
 }
 
-// bringOwn copies files into the run's own data directory at. Unless all is set, it only replaces
+// bringOwn copies files into the run's own data directory. Unless all is set, it only replaces
 // shipped files, which would hide those that were put back.
-func (h *Predecessors) bringOwn(ctx context.Context, o hook.Request, from *fsm.Attempt, w fsm.Written, at string, all bool) error {
+func (h *Predecessors) bringOwn(ctx context.Context, o hook.Request, from *fsm.Attempt, w fsm.Written, own fsm.OwnData, all bool) error {
 	root, err := os.OpenRoot(o.Place.Real)
 	if err != nil {
 		return err
 	}
 	defer root.Close()
-	return h.Source.BringWritten(ctx, o.Experiment.User, from, w, root, at, func(name string) bool {
-		if !all {
-			info, err := root.Lstat(name)
-			return err == nil && info.Mode().IsRegular()
-		}
+	// OwnHook links the other entries of these directories. A failure shows when a file is copied.
+	unlinkAbove := func(name string) {
 		for dir := path.Dir(name); dir != "."; dir = path.Dir(dir) {
 			if _, err := root.Readlink(dir); err == nil {
-				_ = root.Remove(dir) // OwnHook links its other entries; the copy reports a failure
+				_ = root.Remove(dir)
 			}
 		}
-		return true
+	}
+	if all && w.Removed {
+		layer, err := runs.RemovedIn(ctx, h.OpenFile, runs.Of(from), w.Kept)
+		if err != nil {
+			return err
+		}
+		if h.removed == nil {
+			h.removed = map[fsm.OwnData][]runs.Layer{}
+		}
+		h.removed[own] = append(h.removed[own], layer)
+		for name := range layer.Removed {
+			name = path.Join(own.At, runs.UnescapePath(name))
+			unlinkAbove(name)
+			_ = root.MkdirAll(path.Dir(name), 0o755)
+			_ = root.Remove(name) // it need not be shipped
+		}
+	}
+	return h.Source.BringWritten(ctx, o.Experiment.User, from, w, root, own.At, func(name string) bool {
+		if all {
+			unlinkAbove(name)
+			return true
+		}
+		info, err := root.Lstat(name)
+		return err == nil && info.Mode().IsRegular()
 	})
 }
 
@@ -123,15 +149,15 @@ func inputOf(s *fsm.Spec, tree string) fsm.Input {
 	return fsm.Input{}
 }
 
-// bring adds the changes of one attempt to the layer with the given name.
-func (h *Predecessors) bring(ctx context.Context, o hook.Request, from *fsm.Attempt, w fsm.Written, name string) error {
+// bring adds the changes of one attempt to the layer of a place.
+func (h *Predecessors) bring(ctx context.Context, o hook.Request, from *fsm.Attempt, w fsm.Written, p places.Place) error {
 	if h.layers == nil {
 		h.layers = runs.Layers{}
 	}
-	layer, known := h.layers[name]
+	layer, known := h.layers[p.Name]
 	if !known { // the path is the same in all attempts
-		layer = runs.Layer{Kept: path.Join(runs.DatasetWrites+"1", name), Removed: map[string]bool{}}
-		h.layers[name] = layer
+		layer = runs.Layer{Kept: path.Join(runs.DatasetWrites+"1", p.Name), Removed: map[string]bool{}}
+		h.layers[p.Name] = layer
 	}
 	root, err := os.OpenRoot(o.Place.Real)
 	if err != nil {
@@ -139,11 +165,14 @@ func (h *Predecessors) bring(ctx context.Context, o hook.Request, from *fsm.Atte
 	}
 	defer root.Close()
 	if w.Removed {
-		removed, err := h.removedBy(ctx, from, w)
+		removed, err := h.removedBy(ctx, from, w, p.Tree)
 		if err != nil {
 			return err
 		}
-		maps.Copy(layer.Removed, removed)
+		for name := range removed {
+			layer.Removed[name] = true
+			_ = root.Remove(path.Join(layer.Kept, runs.UnescapePath(name))) // of an earlier predecessor
+		}
 	}
 	if err := root.MkdirAll(layer.Kept, 0o755); err != nil {
 		return err
@@ -156,20 +185,20 @@ func (h *Predecessors) bring(ctx context.Context, o hook.Request, from *fsm.Atte
 	return h.Source.BringWritten(ctx, o.Experiment.User, from, w, root, layer.Kept, func(string) bool { return true })
 }
 
-// removedBy returns the paths that an attempt has deleted in a layer.
-func (h *Predecessors) removedBy(ctx context.Context, a *fsm.Attempt, w fsm.Written) (map[string]bool, error) {
-	file, err := h.OpenFile(ctx, runs.Of(a), runs.LayersFile)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	} else if err != nil {
-		return nil, err
-	}
-	defer file.Close()
-	text, err := io.ReadAll(io.LimitReader(file, runs.MaxLayers))
-	if layer := runs.ParseLayers(text)[path.Base(w.Kept)]; !layer.Unsafe {
+// removedBy returns the paths of a tree that an attempt has deleted.
+func (h *Predecessors) removedBy(ctx context.Context, a *fsm.Attempt, w fsm.Written, tree string) (map[string]bool, error) {
+	layer, err := runs.RemovedIn(ctx, h.OpenFile, runs.Of(a), w.Kept)
+	if err != nil || !layer.Removed["."] {
 		return layer.Removed, err
 	}
-	return nil, err
+	top := map[string]bool{} // a layer cannot hide its own root
+	_, err = h.Trees.FindPath(ctx, tree, func(name string) bool {
+		if path.Dir(name) == "." && name != "." {
+			top[runs.EscapePath(name)] = true
+		}
+		return false
+	})
+	return top, err
 }
 
 // addTo adds the layers that earlier attempts of the run have not passed on.

@@ -46,6 +46,14 @@ func (r runRoot) removeSupplied(in *runs.Inputs, origin runs.Origin) error {
 	}
 	if !in.Cleaned {
 		in.Gone = in.Deleted(r.mayExist, r.readlink)
+		for name, f := range in.Files {
+			if !f.Link || f.Origin != runs.FromSubmission {
+				continue
+			}
+			if info, err := r.entry(name); err == nil && info.IsDir() {
+				in.Rebuilt = append(in.Rebuilt, name)
+			}
+		}
 		in.Cleaned = true
 		r.keepChangedCheckpoint(in)
 		if err := r.writeInputs(in); err != nil {

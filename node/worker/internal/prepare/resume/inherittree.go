@@ -168,6 +168,8 @@ func (r runRoot) resolveConflicts(in *runs.Inputs) error {
 		default:
 			if submitted {
 				in.Gone = append(in.Gone, name)
+			} else if isLink(prepared) && d.IsDir() {
+				in.Rebuilt = append(in.Rebuilt, name)
 			}
 			delete(in.Files, name)
 			err = r.RemoveAll(name)
