@@ -91,7 +91,7 @@ func (f *finder) entry(ctx context.Context, local string, amongOutputs bool) {
 	switch {
 	case err != nil:
 	case info.Mode().IsRegular() && amongOutputs:
-		if r := p.roleOf(local, false, uses); r == input {
+		if r := p.roleOf(local, false, uses); r == input || (r != unnamed && p.describesInput(local)) {
 			f.file(ctx, local, input)
 		} else if r != unnamed && isCheckpoint(local) {
 			f.file(ctx, local, output)

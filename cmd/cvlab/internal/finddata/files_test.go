@@ -95,6 +95,7 @@ func TestWhatFollowsFromAMachine(t *testing.T) {
 		"old results":            {files: "p/results/a.json", ignored: "results", script: `open(f"results/{n}.json", "w")`, want: "-results"},
 		"only loaded":            {files: "p/checkpoints/best.pt p/checkpoints/1.pt", ignored: "checkpoints", script: `torch.load("checkpoints/best.pt")`, want: "+checkpoints/best.pt"},
 		"loaded by another":      {files: "p/best.pt", ignored: "*.pt", script: "model.eval()", texts: texts{"eval.py": `torch.load("best.pt")`}},
+		"pytorch-template":       {files: old + "p/runs/a/config.json p/runs/b/config.json", ignored: "runs", script: "name = resume.parent / 'config.json'\nwrite_json(c, save_dir / 'config.json')", texts: texts{"conf.json": `{"save_dir": "runs/"}`}, args: "-c conf.json -r runs/a/best.pt", want: "+runs/a/best.pt +runs/a/config.json -runs"},
 		"pytorch-cifar":          {files: "p/checkpoint/ckpt.pth", ignored: "checkpoint", script: "load('./checkpoint/ckpt.pth')\nsave(s, './checkpoint/ckpt.pth')", want: "-checkpoint/ckpt.pth"},
 		"nanoGPT, training":      {files: "p/out/ckpt.pt", ignored: "*.pt", script: trains, want: "-out/ckpt.pt"},
 		"nanoGPT, sampling":      {files: "p/out/ckpt.pt p/old/ckpt.pt", ignored: "*.pt", script: "\"\"\"see fit.py\"\"\"\nout_dir = 'out'\np = join(out_dir, 'ckpt.pt')\nload(p)", texts: texts{"fit.py": trains}, want: "+out/ckpt.pt"},

@@ -9,6 +9,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/runs/saves"
 	"github.com/deveronica/cvlab/fsm/lib/subpath"
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/fsm/spec/pathref"
 )
 
@@ -110,6 +111,17 @@ func (p *program) roleOf(local string, isDir bool, uses []use) role {
 		return input
 	}
 	return unclear
+}
+
+// describesInput reports whether a file is a config beside an input of the command, such as a checkpoint.
+func (p *program) describesInput(local string) bool {
+	dir := filepath.Dir(local)
+	isInput := func(u use) bool {
+		sibling := filepath.Join(dir, u.below)
+		return u.isArgument && isFile(sibling) && p.roleOf(sibling, false, p.usesOf(sibling)) == input
+	}
+	isConfig := cmdline.IsConfig(local) || filepath.Ext(local) == ".json"
+	return isConfig && slices.ContainsFunc(p.usesOf(dir), isInput)
 }
 
 // roleInCommand judges an argument. Programs also take the directory for their outputs as one.
