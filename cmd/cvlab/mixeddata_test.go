@@ -86,6 +86,10 @@ echo 'echo has $(ls $1 | head -5) $(cat $1/a).' >list.sh`)
 			l.sh(split+"a b c; sh list.sh "+dir+"; rm "+dir+"/c", "has a b c new.")
 		}
 	}
+
+	// The command that show prints fetches more than one page of files.
+	id := l.first(l.sh(`! run -f --device m2 -- sh -c 'mkdir data/many; cd data/many; touch $(seq 1100); false'`))
+	l.sh("cvlab get "+word(id)+" dataset-writes-1/data/. -o data; ls data/many | wc -l", "1100\n")
 }
 
 func (l viewLab) besideDataset() {

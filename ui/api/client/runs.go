@@ -45,17 +45,21 @@ type FilesQuery struct {
 	Limit   int    // 1 to 10,000; 0 means 1000
 }
 
+// values omits Cursor and Limit, which a request for one file must not have.
 func (q FilesQuery) values() url.Values {
-	v := numbers(map[string]int64{"attempt": int64(q.Attempt), "rank": int64(q.Rank), "limit": int64(q.Limit)})
-	if q.Cursor != "" {
-		v.Set("cursor", q.Cursor)
-	}
-	return v
+	return numbers(map[string]int64{"attempt": int64(q.Attempt), "rank": int64(q.Rank)})
 }
 
 // Files lists one page of the files that an attempt has written.
 func (c *Client) Files(ctx context.Context, q FilesQuery) (api.RunFiles, error) {
-	return Get[api.RunFiles](ctx, c, api.QueuePath(q.ID, "/files"), q.values())
+	v := q.values()
+	if q.Limit > 0 {
+		v.Set("limit", strconv.Itoa(q.Limit))
+	}
+	if q.Cursor != "" {
+		v.Set("cursor", q.Cursor)
+	}
+	return Get[api.RunFiles](ctx, c, api.QueuePath(q.ID, "/files"), v)
 }
 
 // Locate finds the file or directory that a source selects, such as 17:best or 17/last.pt.
