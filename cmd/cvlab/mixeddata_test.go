@@ -88,7 +88,7 @@ echo 'echo has $(ls $1 | head -5) $(cat $1/a).' >list.sh`)
 	}
 
 	// The command that show prints fetches more than one page of files.
-	id := l.first(l.sh(`! run -f --device m2 -- sh -c 'mkdir data/many; cd data/many; touch $(seq 1100); false'`))
+	id := l.first(l.sh(`echo 'mkdir data/many; cd data/many; touch $(seq 1100); false' >job.sh; ! run -f --device m2 -- sh job.sh`))
 	l.sh("cvlab get "+word(id)+" dataset-writes-1/data/. -o data; ls data/many | wc -l", "1100\n")
 }
 
@@ -119,6 +119,9 @@ func (l viewLab) behindLinks() {
 	l.own(`mkdir -p ~/disk/coco ~/weights ~/deep/p/q; echo image >~/disk/coco/a; ln -s ~/disk/coco data/coco; echo backbone >~/weights/b.pth
 echo ~/disk/coco/a >data/list; echo 'cat data/coco/a $(cat data/list); echo 1 >data/coco/new; cat $(dirname $(cat data/list))/new' >job.sh`)
 	l.sh("run -f --device m2 -- sh job.sh; cat ~/disk/coco/new", "image\nimage\n1\n")
+
+	// The commands of Ultralytics and fairseq name no file of the project, only a directory.
+	l.sh("run -f --device m2 -- find data/pets -type f", "data/pets/cat/1.png")
 
 	l.own(`cd ~/deep/p; echo 'cat ../../weights/b.pth "$@"' | tee job.sh >q/job.sh`)
 	for _, machine := range []string{"m1", "m2"} {

@@ -4,9 +4,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
+	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/ui/api"
@@ -104,14 +107,23 @@ func (h submittedCommand) namedFile() string {
 	return ""
 }
 
+// namesData is true if an argument is a directory of data in the current one, and none is a script,
+// which has its own project.
+func (h submittedCommand) namesData() bool {
+	return len(h.scripts()) == 0 && slices.ContainsFunc(h.pieces(), func(word string) bool {
+		isNamedSo := strings.HasPrefix(strings.ToLower(filepath.Clean(word)), "data")
+		return isNamedSo && filepath.IsLocal(word) && localdata.Holds(word)
+	})
+}
+
 func isFile(name string) bool {
 	info, err := os.Stat(name)
 	return err == nil && info.Mode().IsRegular()
 }
 
 // codeDir returns the directory to ship: the one specified, or the current one if the command names
-// a file in it. This matches batch queues, which run a command in the directory it was submitted
-// from.
+// a file or data in it. This matches batch queues, which run a command in the directory it was
+// submitted from.
 func codeDir(f *submitFlags, h submittedCommand) (string, error) {
 	if f.request.Code != "" || f.noCode {
 		return f.request.Code, nil
@@ -123,6 +135,8 @@ func codeDir(f *submitFlags, h submittedCommand) (string, error) {
 	switch {
 	case len(f.with) > 0:
 		file = f.with[0]
+	case file == "" && len(f.request.Datasets) == 0 && h.namesData() && !ship.TooBroad("."):
+		return ".", nil
 	case file == "":
 		return "", nil
 	}
