@@ -149,16 +149,19 @@ func wasEdited(name string, since time.Time) bool {
 	return modified.After(since) && !modified.Before(time.Unix(x.Btime.Sec, int64(x.Btime.Nsec)))
 }
 
-// hasLostEntry reports whether a directory has changed after a time, and no new entry explains that.
+// hasLostEntry is true for a directory that is older than a time and has changed since, unless a new
+// entry explains that.
 func hasLostEntry(dir string, since time.Time) bool {
-	var st unix.Stat_t
-	if unix.Lstat(dir, &st) != nil || !time.Unix(st.Mtim.Unix()).After(since) {
+	var x unix.Statx_t
+	isNewer := func(t unix.StatxTimestamp) bool { return time.Unix(t.Sec, int64(t.Nsec)).After(since) }
+	stat := func(name string) bool {
+		return unix.Statx(unix.AT_FDCWD, name, unix.AT_SYMLINK_NOFOLLOW, unix.STATX_BASIC_STATS|unix.STATX_BTIME, &x) == nil
+	}
+	if !stat(dir) || !isNewer(x.Mtime) || isNewer(x.Btime) {
 		return false
 	}
 	entries, _ := os.ReadDir(dir) // the run could not read it either
-	return !slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
-		return unix.Lstat(path.Join(dir, e.Name()), &st) == nil && time.Unix(st.Ctim.Unix()).After(since)
-	})
+	return !slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return stat(path.Join(dir, e.Name())) && isNewer(x.Ctime) })
 }
 
 // compareOwn fills intact for the files of a run's own data, which has no tree. Since the run may

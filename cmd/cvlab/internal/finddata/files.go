@@ -320,7 +320,7 @@ func (f *finder) outsideFiles(mentions []pathref.PathMention) {
 func (f *finder) unreachable(mentions []pathref.PathMention) string {
 	for _, far := range f.Code.TooFar {
 		local := filepath.Join(f.Code.Start(), far)
-		isReplaced := slices.ContainsFunc(mentions, func(m pathref.PathMention) bool { return subpath.Within(f.localOf(m), local) })
+		isReplaced := slices.ContainsFunc(mentions, func(m pathref.PathMention) bool { return !m.Output() && subpath.Within(f.localOf(m), local) })
 		isMeant := func(u use) bool {
 			fromSource := filepath.Join(f.Code.Root(), path.Dir(u.source.Name), far)
 			meansOther := fromSource != local && exists(fromSource, "")

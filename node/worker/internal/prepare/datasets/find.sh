@@ -2,7 +2,7 @@
 # This is a run's find. It treats the links to the submitter's directories as the directories that she
 # has there, since it would otherwise skip their files. cvlab_hooks/links.py does so for Python.
 
-find=$(PATH=${PATH#*"${0%/*}:"} && command -v find) || exit 127
+find=$(command -pv find) || exit 127
 [ -n "$CVLAB_CODE_ORIGIN" ] || exec "$find" "$@"
 root=$(realpath -m -- "$CVLAB_CODE_ROOT")
 

@@ -15,6 +15,7 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/executor/lib/places"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/codepath"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 )
@@ -22,7 +23,7 @@ import (
 // OwnHook completes the fsm.OwnData of a run. It must precede the hook that lists the run's inputs.
 type OwnHook struct {
 	*hook.Node
-	// IsRemoved reports whether a predecessor has deleted a path in one of them.
+	// IsRemoved is true for the paths that a predecessor has deleted.
 	IsRemoved func(own fsm.OwnData, name string) bool
 }
 
@@ -43,7 +44,7 @@ func (h OwnHook) Populate(ctx context.Context, o hook.Request) (res hook.Result,
 	for _, own := range Own(o.Place.Real, &o.Spec) {
 		res.Set(hook.DownloadsVariable, h.Dirs.DownloadsFor(o.Job.Account))
 		for _, d := range o.Spec.Directories() {
-			if d.Path != own.Path {
+			if d.Path != own.Path || !codepath.IsDataName(path.Base(own.At)) { // any other begins as a link
 				continue
 			}
 			at := filepath.Join(o.Place.Real, own.At)

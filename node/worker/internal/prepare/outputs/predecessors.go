@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"slices"
@@ -31,7 +32,7 @@ type Predecessors struct {
 	removed map[fsm.OwnData][]runs.Layer
 }
 
-// HaveRemoved implements datasets.OwnHook.IsRemoved.
+// HaveRemoved is the IsRemoved of datasets.OwnHook.
 func (h *Predecessors) HaveRemoved(own fsm.OwnData, name string) bool {
 	return slices.ContainsFunc(h.removed[own], func(l runs.Layer) bool { return l.Hides(name) })
 }
@@ -125,7 +126,7 @@ func (h *Predecessors) bringOwn(ctx context.Context, o hook.Request, from *fsm.A
 			h.removed = map[fsm.OwnData][]runs.Layer{}
 		}
 		h.removed[own] = append(h.removed[own], layer)
-		for name := range layer.Removed {
+		for _, name := range slices.Backward(slices.Sorted(maps.Keys(layer.Removed))) { // a directory after its files
 			name = path.Join(own.At, runs.UnescapePath(name))
 			unlinkAbove(name)
 			_ = root.MkdirAll(path.Dir(name), 0o755)
