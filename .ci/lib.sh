@@ -29,9 +29,9 @@ setup_full_run() {
 	for need in "${needs[@]}"; do
 		command -v "${need%%:*}" >/dev/null || missing+=("${need#*:}")
 	done
-	# Trainings are tested with Debian's PyTorch, datasets with its LMDB, the manual's examples with its requests.
-	/usr/bin/python3 -c 'import torch, torchvision, yaml, requests, lmdb' 2>/dev/null ||
-		missing+=(python3-torch python3-torchvision python3-yaml python3-requests python3-lmdb)
+	# Trainings are tested with Debian's PyTorch, data with its LMDB and fsspec, the manual's examples with its requests.
+	/usr/bin/python3 -c 'import torch, torchvision, yaml, requests, lmdb, fsspec' 2>/dev/null ||
+		missing+=(python3-torch python3-torchvision python3-yaml python3-requests python3-lmdb python3-fsspec)
 	((${#missing[@]} == 0)) || install_packages "${missing[@]}"
 }
 

@@ -134,9 +134,9 @@ echo ~/disk/coco/a >data/list; echo 'cat data/coco/a $(cat data/list); echo 1 >d
 
 // withoutFollowing has no directory to put files back into, like a submission from a laptop.
 func (l viewLab) withoutFollowing() {
-	l.own(`echo 'cat data/cache || echo fresh; echo $0 cached >data/cache; realpath data' >job.sh`)
+	l.own(`echo 'cat data/cache || echo fresh; echo $0 cached >data/cache; realpath data; find data -type f' >job.sh`)
 	const submit = "run -f --device m2 --local-data none -- sh job.sh"
-	out := l.sh(submit, "fresh")
+	out := l.sh(submit, "fresh", "\ndata/cache\n")
 	dir := l.machines[1].Dir + regexp.MustCompile(`/people/.*/by-code/.*`).FindString(out)
 	second := l.first(l.sh(submit, "job.sh cached"))
 	l.sh("cvlab delete --yes "+word(l.first(out))+"; echo true >>job.sh; "+submit, "fresh")

@@ -16,9 +16,10 @@ import (
 )
 
 // jerry8137/ccbda_hw2 collects its images with os.walk("./data"), and split_data.py of
-// WZMIAOMIAO/deep-learning-for-image-processing begins with shutil.rmtree.
+// WZMIAOMIAO/deep-learning-for-image-processing begins with shutil.rmtree. The datasets library of
+// Hugging Face searches with fsspec.
 const searchesItsData = `
-import os, pickle, shutil
+import fsspec, os, pickle, shutil
 from pathlib import Path
 def show(found): print(sorted(map(str, found)))
 def steps(walk): return [(str(top), sorted(inner), sorted(files)) for top, inner, files in walk]
@@ -32,6 +33,7 @@ for pattern in "*.png", "*", "sub/*", "raw":
     show(Path("data").rglob(pattern))
 for pattern in "**/*.png", "data/**/*.png", "*/**/b.png", "data/*/*.png":
     show(Path(".").glob(pattern))
+show(map(os.path.relpath, fsspec.filesystem("file").glob("data/**")))
 if hasattr(Path, "walk"):
     show(steps(Path("data").walk()))
 assert pickle.loads(pickle.dumps(os.walk)) is os.walk and shutil.rmtree.avoids_symlink_attacks
@@ -52,7 +54,7 @@ find data/val -name c.png -delete; find data/shipped -delete; ls data/val/ ../di
 
 func TestLinksToDataPassForDirectories(t *testing.T) {
 	t.Parallel()
-	python := needs.Python(t, "sys")
+	python := needs.Python(t, "fsspec")
 	dir := t.TempDir()
 	script, _ := filepath.Abs("datasets/find.sh")
 	setup := exec.CommandContext(t.Context(), "sh", "-ec", `mkdir -p disk original/data/raw/sub original/data/val run/code/data

@@ -63,7 +63,8 @@ func (c *Hook) reachFor(o hook.Request, res *hook.Result) reach {
 	}
 }
 
-// byCodeDir, in an account's directory for downloads, has the data directories of each code.
+// byCodeDir, in an account's directory for downloads, has the data directories of each code. The
+// scripts that enter links to data know this name too.
 const byCodeDir = "by-code"
 
 // dropDataOfCode deletes the data directories of code whose last run has been deleted.

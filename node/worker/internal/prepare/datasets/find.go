@@ -20,7 +20,9 @@ func (FindHook) Name() string { return "find" }
 
 // Prestart implements hook.Prestarter.
 func (FindHook) Prestart(_ context.Context, o hook.Request) (res hook.Result, _ error) {
-	if len(o.Spec.Directories()) == 0 || o.Spec.Code == "" || o.InContainer() {
+	hasSubstitute := hook.EnvMap(o.Job.Env)[hook.DownloadsVariable] != ""
+	hasLinks := hasSubstitute || len(o.Spec.Directories())+len(o.Spec.LocalData) > 0
+	if !hasLinks || o.Spec.Code == "" || o.InContainer() {
 		return res, nil
 	}
 	if err := res.AddCommand(o, "find", findScript); err != nil {

@@ -6,7 +6,8 @@ find=$(command -pv find) || exit 127
 [ -n "$CVLAB_CODE_ORIGIN" ] || exec "$find" "$@"
 root=$(realpath -m -- "$CVLAB_CODE_ROOT")
 
-# stand_ins prints the links at or below a path that lead to their own place in the original tree.
+# stand_ins prints the links at or below a path that lead to their own place in the original tree,
+# or to the substitute for the directory of a laptop.
 stand_ins() {
 	directory=$1 name=.
 	[ ! -h "$1" ] || directory=$(dirname -- "$1") name=${1##*/}
@@ -17,9 +18,11 @@ stand_ins() {
 		original=$(realpath -ms -- "$origin/$place")
 		"$find" "$1" -xdev -type l -printf '%p\n%P\n%l\n' 2>/dev/null |
 			while IFS= read -r link && IFS= read -r below && IFS= read -r target; do
-				[ "$target" != "$original${below:+/$below}" ] || [ -h "$target" ] || printf '%s\n' "$link"
+				case $target in
+				"$original${below:+/$below}" | */by-code/*) [ -h "$target" ] || printf '%s\n' "$link" ;;
+				esac
 			done
-	done
+	done | sort -u
 }
 
 count=0

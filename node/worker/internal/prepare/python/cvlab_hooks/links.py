@@ -26,7 +26,8 @@ def is_stand_in(path: "Any") -> bool:
     except (OSError, TypeError, ValueError):  # the program's own call reports these
         return False
     is_counterpart = any(os.path.normpath(os.path.join(origin, place)) == target for origin in origins)
-    return is_counterpart and os.path.isdir(target) and not os.path.islink(target)
+    is_substitute = "/by-code/" in target  # for the directory of a laptop
+    return (is_counterpart or is_substitute) and os.path.isdir(target) and not os.path.islink(target)
 
 
 def is_in_run(path: "Any") -> bool:
@@ -120,6 +121,18 @@ def adapt_pathlib(pathlib: "Any") -> None:
         return walk(plain_path_walk, self, top_down, on_error)
 
     replace(kind, "walk", path_walk)
+
+
+def adapt_fsspec(local: "Any") -> None:
+    plain = local.LocalFileSystem.info
+
+    def info(self: "Any", path: "Any", **options: "Any") -> "Any":
+        found = plain(self, path, **options)
+        if found.get("islink") and is_stand_in(found["name"]):
+            found.update(type="directory", islink=False)
+        return found
+
+    replace(local.LocalFileSystem, "info", info)
 
 
 def adapt_shutil(shutil: "Any") -> None:
