@@ -275,6 +275,28 @@ func TestRealPodmanMountsDatasets(t *testing.T) {
 	c.asAna("grep cat ~/pets/1.png && ! grep /layers /proc/mounts")
 }
 
+func TestRealPodmanFindsLinkedData(t *testing.T) {
+	if !isolated(t) {
+		return
+	}
+	c := newPodmanLab(t)
+	c.up(nil)
+	c.must("cluster", "accounts", "--allow-setuid")
+	c.asAna(`cd; tools=$(for name in sh env find realpath dirname sort; do echo /usr/bin/$name; done)
+tar -ch $tools /bin/sh $(ldd $tools | grep -o '/lib[^ ]*' | sort -u) | podman import - gnu
+mkdir -p project/data/pets; cd project; git init -q; echo data >.gitignore; echo cat >data/pets/1.png
+echo 'find data -type f' >gnu.sh; echo 'find data/ -type f' >box.sh`)
+	project := filepath.Join(c.ana.home, "project")
+	for image, script := range map[string]string{"localhost/gnu": "gnu.sh", c.image: "box.sh"} { // BusyBox keeps its own find
+		c.ana.must("run", "--gpus", "0", "--image", image, "--code", project, "--", "sh", script)
+		c.last++
+		c.expectEnd(c.last, fsm.Completed)
+		if out := c.output(c.last); !strings.HasSuffix(out, "data/pets/1.png\n") || strings.Contains(out, "realpath") {
+			t.Errorf("output with %s:\n%s", image, out)
+		}
+	}
+}
+
 func TestRealPodmanOnUserNode(t *testing.T) {
 	if !isolated(t) {
 		return

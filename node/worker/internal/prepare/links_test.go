@@ -49,6 +49,7 @@ show() { echo "find $*"; find "$@" | sort; }
 for start in data data/ ./data/raw data/raw/sub . data/coco data/shipped; do show $start -name '*.png'; done
 show data/raw data/val -type f; show data -type f; show data; show -name b.png; show data -mindepth 1 -maxdepth 2
 show data -name raw -prune -o -type f -print; show data ! -type d -name '*.png' -exec basename {} ';'; show -L data -type f
+mv data/coco data/shipped .; show data -mindepth 2 -type f; show data -depth -name '*.png'; mv coco shipped data
 find data/val -name c.png -delete; find data/shipped -delete; ls data/val/ ../disk ../../disk 2>/dev/null | grep png
 `
 

@@ -22,7 +22,7 @@ func (FindHook) Name() string { return "find" }
 func (FindHook) Prestart(_ context.Context, o hook.Request) (res hook.Result, _ error) {
 	hasSubstitute := hook.EnvMap(o.Job.Env)[hook.DownloadsVariable] != ""
 	hasLinks := hasSubstitute || len(o.Spec.Directories())+len(o.Spec.LocalData) > 0
-	if !hasLinks || o.Spec.Code == "" || o.InContainer() {
+	if !hasLinks || o.Spec.Code == "" {
 		return res, nil
 	}
 	if err := res.AddCommand(o, "find", findScript); err != nil {

@@ -4,7 +4,7 @@
 
 find=$(command -pv find) || exit 127
 [ -n "$CVLAB_CODE_ORIGIN" ] || exec "$find" "$@"
-root=$(realpath -m -- "$CVLAB_CODE_ROOT")
+root=$(realpath -m -- "$CVLAB_CODE_ROOT" 2>/dev/null) || exec "$find" "$@" # an image may have BusyBox
 
 # stand_ins prints the links at or below a path that lead to their own place in the original tree,
 # or to the substitute for the directory of a laptop.
@@ -40,9 +40,15 @@ case $count:${1-} in
 0:*) exec "$0" . "$@" ;;
 esac
 
-# With -L, find cannot test for links, and these options would take it into the user's own.
+# With -L, find cannot test for links, and some options would take it into the user's own.
 case " $* " in
-*' -type l '* | *' -xtype '* | *' -lname '* | *' -depth '* | *' -delete '* | *' -mindepth '[2-9]*) links= ;;
+*' -type l '* | *' -xtype '* | *' -lname '* | *' -delete '*) links= ;;
+*' -depth '* | *' -mindepth '[2-9]*)
+	for start; do
+		case $start in -* | '(' | '!') break ;; esac
+		[ -z "$links" ] || ! "$find" -L "$start" -xtype l -type d | grep -qvxF -e "$links$start" || links=
+	done
+	;;
 esac
 [ -n "$links" ] || exec "$find" -H "$@"
 
