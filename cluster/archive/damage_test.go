@@ -55,7 +55,19 @@ func (m *machine) rot(t *testing.T, name string, at int64) {
 	t.Helper()
 	s, err := m.service.Archiver.Finalize(t.Context(), m.run)
 	must(t, err)
-	m.overwrite(t, name, at)
+	// A write in place has a new time for a moment, and a background pass would record a new version.
+	data := []byte(m.onDisk(t, name))
+	copy(data[at:], "damaged")
+	was, err := os.Stat(m.path(name))
+	must(t, err)
+	damaged, moved := filepath.Join(m.dir, "damaged"), filepath.Join(m.dir, "moved")
+	must(t, errors.Join(os.WriteFile(damaged, data, was.Mode()), os.Chtimes(damaged, was.ModTime(), was.ModTime())))
+	for _, e := range s.Entries {
+		if info, _ := os.Stat(m.path(e.Path)); os.SameFile(info, was) {
+			must(t, errors.Join(os.Link(damaged, moved), os.Rename(moved, m.path(e.Path))))
+		}
+	}
+	must(t, os.Remove(damaged))
 	until(t, "the new stamps", func() error {
 		next := s.With()
 		next.Rev = time.Now().UnixNano()
