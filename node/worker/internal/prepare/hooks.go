@@ -38,7 +38,7 @@ func (p *Preparer) hooks(resumer *resume.Hook) []hook.Hook {
 		&datasets.Hook{Node: p.Node, Code: p.code, Layers: p.layers},
 		p.script,
 		p.environments,
-		datasets.FindHook{},
+		datasets.ToolsHook{},
 		p.shells,
 		&outputs.Hook{Node: p.Node, Predecessors: predecessors},
 		pathHook{p.Node},

@@ -33,7 +33,7 @@ func (h *Hook) wrapDocker(o hook.Request) (res hook.Result, err error) {
 	dir := layout.RealPath(o.StateDir)
 	script := fmt.Sprintf("#!/bin/sh\nexec %s supervise %s %s \"$@\"\n", cmdline.ShellWord(program), docker.Argument, cmdline.ShellWord(dir))
 	if err == nil {
-		err = res.AddCommand(o, "docker", script)
+		err = res.AddCommand(o, script, "docker")
 	}
 	if err != nil {
 		return res, fmt.Errorf("write the run's docker command: %w", err)

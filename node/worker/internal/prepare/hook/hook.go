@@ -106,14 +106,17 @@ func (r *Result) Set(name, value string) {
 	r.Env[name] = value
 }
 
-// AddCommand writes a script into the hook's state directory, and puts that first in the job's PATH.
-func (r *Result) AddCommand(o Request, name, script string) error {
+// AddCommand writes a script under some names into the hook's state directory, and puts that first
+// in the job's PATH. A hook may call it once, because the directory then belongs to the job.
+func (r *Result) AddCommand(o Request, script string, names ...string) error {
 	dir := layout.RealPath(o.StateDir)
 	if err := layout.MakeStateDir(dir); err != nil {
 		return err
 	}
-	if err := os.WriteFile(filepath.Join(dir, name), []byte(script), 0o700); err != nil {
-		return err
+	for _, name := range names {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(script), 0o700); err != nil {
+			return err
+		}
 	}
 	r.Set("PATH", dir+string(filepath.ListSeparator)+EnvMap(o.Job.Env)["PATH"])
 	return layout.HandOver(dir, o.Job.Account)

@@ -163,6 +163,7 @@ def install() -> None:
         with Guard("follow the links to your data"):
             import_cached("links").adapt_os()
             PATCHES.update(pathlib=("links", "adapt_pathlib"), shutil=("links", "adapt_shutil"))
+            PATCHES["tarfile"] = ("links", "adapt_tarfile")
             PATCHES["fsspec.implementations.local"] = ("links", "adapt_fsspec")
     from . import process
 

@@ -17,8 +17,8 @@ root = os.path.realpath(os.environ.get("CVLAB_CODE_ROOT", "/"))
 plain_walk = os.walk
 
 
-def is_stand_in(path: "Any") -> bool:
-    """Report whether path is a link to the directory that has its place in the original tree."""
+def is_stand_in(path: "Any", is_kind: "Callable[[str], bool]" = os.path.isdir) -> bool:
+    """Report whether path is a link to what has its place in the original tree."""
     try:
         parent, name = os.path.split(os.fsdecode(path).rstrip("/"))
         target = os.readlink(os.path.join(parent, name))
@@ -27,7 +27,7 @@ def is_stand_in(path: "Any") -> bool:
         return False
     is_counterpart = any(os.path.normpath(os.path.join(origin, place)) == target for origin in origins)
     is_substitute = "/by-code/" in target  # for the directory of a laptop
-    return (is_counterpart or is_substitute) and os.path.isdir(target) and not os.path.islink(target)
+    return (is_counterpart or is_substitute) and is_kind(target) and not os.path.islink(target)
 
 
 def is_in_run(path: "Any") -> bool:
@@ -144,3 +144,15 @@ def adapt_shutil(shutil: "Any") -> None:
         return plain(path, *args, **kwargs)
 
     replace(shutil, "rmtree", rmtree)
+
+
+def adapt_tarfile(tarfile: "Any") -> None:
+    plain = tarfile.TarFile.gettarinfo
+
+    def gettarinfo(self: "Any", name: "Any" = None, arcname: "Any" = None, fileobj: "Any" = None) -> "Any":
+        found = plain(self, name, arcname, fileobj)
+        if found is None or not found.issym() or not is_stand_in(name, os.path.exists):
+            return found
+        return plain(self, os.path.realpath(name), found.name)
+
+    replace(tarfile.TarFile, "gettarinfo", gettarinfo)
