@@ -207,7 +207,8 @@ func TestWritesComeBackToTheSubmitter(t *testing.T) {
 	l.sh("echo 'cat data/pets/cat/1.png; ls data/pets/dog' >next.sh; run -f --device m1 --after "+word(id)+" -- sh next.sh", "run\n2.png\n3.png\n")
 
 	// An old run does not bring back a cache, whether its code or its data has changed.
-	for edit, reason := range map[string]string{"echo true >>job.sh": "job.sh differs", "rm data/new/a": "new/a has changed"} {
+	l.sh("touch prepare.R")
+	for edit, reason := range map[string]string{"echo true >>job.sh": "job.sh differs", "echo 1 >prepare.R": "prepare.R differs", "rm data/new/a": "new/a has changed"} {
 		id = l.whileRunning("--device m2", "ls data; mkdir data/cache; echo old >data/cache/x", "", edit)
 		l.sh(wait(id)+"test ! -e data/cache", reason)
 	}

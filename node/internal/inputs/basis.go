@@ -220,7 +220,8 @@ func (b *basis) checkSources(ctx context.Context) error {
 	}
 	return b.owner.Try(func() error {
 		for _, f := range code.Files {
-			isSource := cmdline.IsScript(f.Path) || cmdline.IsConfig(f.Path) || path.Ext(f.Path) == ".json" || path.Base(f.Path) == ".env"
+			isCode := cmdline.IsScript(f.Path) || cmdline.LanguageOf(f.Path) != ""
+			isSource := isCode || cmdline.IsConfig(f.Path) || path.Ext(f.Path) == ".json" || path.Base(f.Path) == ".env"
 			isUnused := path.Ext(f.Path) == ".ipynb" || (path.Ext(f.Path) == ".py" && len(loaded) > 0 && !loaded[f.Path])
 			isFile := f.Link == "" && !strings.HasPrefix(f.Path, api.CodeOwnFiles) && path.Base(f.Path) != codepath.EmptyFile
 			local := filepath.Join(origin.Roots[0], f.Path)

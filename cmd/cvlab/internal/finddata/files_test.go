@@ -17,7 +17,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// describe lists the inputs that were found: +shipped, data[only]~omitted, file!, local?, ^unreachable and -left.
+// describe lists the inputs that were found: +shipped, data[only]~omitted, file!, local?, ^unreachable,
+// *unsearchable and -left.
 func describe(found Result, code *ship.Snapshot, home string) string {
 	var all []string
 	for _, name := range slices.Sorted(slices.Values(code.Named)) {
@@ -44,6 +45,9 @@ func describe(found Result, code *ship.Snapshot, home string) string {
 	}
 	if found.Unreachable != "" {
 		all = append(all, "^"+found.Unreachable)
+	}
+	if found.Unsearchable != "" {
+		all = append(all, "*"+found.Unsearchable)
 	}
 	for _, left := range found.Left {
 		all = append(all, "-"+left.Name)
@@ -158,6 +162,57 @@ func TestWhatFollowsFromAMachine(t *testing.T) {
 				} else if f.Link == "" {
 					t.Error(err)
 				}
+			}
+		})
+	}
+}
+
+// The programs are ccarral/placas (MATLAB), ornellavolle/ImageClassification.jl, birosjh/libtorch_demo
+// and ShineiArakawa/diffusion-model-cpp.
+func TestOtherLanguages(t *testing.T) {
+	t.Parallel()
+	needs.Program(t, "git", "git")
+	binary, err := os.ReadFile(needs.Program(t, "true", "coreutils"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	const search = `for (auto& e : fs::recursive_directory_iterator(root))`
+	type texts = map[string]string
+	for name, c := range map[string]struct {
+		command, tracked, registered, want string
+		texts                              texts
+	}{
+		"R": {command: "Rscript train.R", want: "+w.rds @/p/data[train]", texts: texts{
+			"train.R": `source("R/load.R"); data <- readRDS("w.rds")`, "R/load.R": `list.files(file.path("data", "train"))`, "test.R": `readRDS("old.rds")`,
+		}},
+		"R, from Python":      {command: "python a.py", want: "@/p/data", texts: texts{"a.py": `os.system("Rscript b.R")`, "b.R": `dir("data")`}},
+		"R, beside":           {command: "Rscript a.R", want: "@/shared", texts: texts{"a.R": `list.files("../shared")`}},
+		"placas":              {command: "octave --eval train", want: "+img/a.jpg", texts: texts{"train.m": `dirs = dir('img/*.jpg');`}},
+		"ImageClassification": {command: "julia load.jl", want: "@/p/data[train]", texts: texts{"load.jl": `joinpath(dirname(@__FILE__), "data", "train")`}},
+		"libtorch_demo":       {command: "./demo", want: "@/p/data[train]", texts: texts{"src/demo.cpp": `fs::current_path() / "data/train";`}},
+		"no readable source":  {command: "./demo", want: "@/p/data", texts: texts{"plot.py": "show()"}},
+		"only an extension":   {command: "python a.py", texts: texts{"a.py": `load("op.cpp")`, "op.cpp": `"data"`, "plot.m": `dir('data')`}},
+
+		"diffusion-model-cpp": {command: "./demo c.json", tracked: "labels.csv", want: "@/p/data *data", texts: texts{"a.cpp": search, "c.json": `{"root": "data"}`}},
+		"its subdirectory":    {command: "./demo c.json", tracked: "labels.csv", want: "@/p/data[train]", texts: texts{"a.cpp": search, "c.json": `{"data": "data/train"}`}},
+		"nothing tracked":     {command: "./demo data", want: "@/p/data", texts: texts{"a.cpp": search}},
+		"registered":          {command: "./demo data", tracked: "labels.csv", registered: "p/data/train", want: "train=data/train", texts: texts{"a.cpp": search}},
+		"Julia's walkdir":     {command: "julia a.jl", tracked: "labels.csv", want: "@/p/data *data", texts: texts{"a.jl": `for (top, _, files) in walkdir("data")`}},
+		"Bash's globstar":     {command: "bash a.sh", tracked: "labels.csv", want: "@/p/data *data", texts: texts{"a.sh": "shopt -s nullglob globstar\nls data/**/*.png"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			home := ship.Resolve(t.TempDir())
+			p := project{command: c.command, registered: c.registered, texts: c.texts}
+			p.files = "p/data/train/cat/1.png p/data/labels.csv p/img/a.jpg p/w.rds p/old.rds shared/a.png"
+			p.texts[".gitignore"] = "img\n*.rds\ndata/*\n!data/" + c.tracked
+			p.OnMachine = true
+			create(t, home, "p/")
+			if err := os.WriteFile(filepath.Join(home, "p", "demo"), binary, 0o755); err != nil {
+				t.Fatal(err)
+			}
+			if found, code := p.find(t, home); describe(found, code, home) != c.want {
+				t.Errorf("got %q, want %q", describe(found, code, home), c.want)
 			}
 		})
 	}

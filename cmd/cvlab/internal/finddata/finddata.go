@@ -64,6 +64,8 @@ type Result struct {
 	Undecided []*Dataset
 	// Unreachable is a relative path of the program that no run can follow, or "".
 	Unreachable string
+	// Unsearchable is a partly shipped directory in which the program would skip the links, or "".
+	Unsearchable string
 }
 
 type finder struct {
@@ -128,6 +130,7 @@ func Find(ctx context.Context, s Submission, registered []Dataset) Result {
 	if s.Code != nil {
 		f.noteLinked(s.Code.Places())
 		f.Unreachable = f.unreachable(mentions)
+		f.Unsearchable = f.unsearchable()
 	}
 	return f.Result
 }
@@ -205,6 +208,7 @@ func (s Submission) Sources() []ship.Source {
 	all := slices.Concat(command, s.Named)
 	if s.Code != nil {
 		all = append(all, withoutOtherPrograms(s.Code.Sources(), command, s.Named)...)
+		all = append(all, s.otherLanguages(all)...)
 	}
 	return all
 }
@@ -245,7 +249,8 @@ func (f *finder) place(ctx context.Context, p ship.Place) {
 	isInWholeData := codepath.IsDataName(dir) && slices.ContainsFunc(references(f.allSources(), dir), reference.whole)
 	isOnlyCreated := isData && len(all) > 0 && len(d.below)+len(d.written) == 0
 	isImported := !isData && f.program.imports[module]
-	if p.Required || isInWholeData || isOnlyCreated || isImported {
+	mayBeUsed := isData && len(all) == 0 && !f.Spec.NeedsKit() && f.program.isOpaque()
+	if p.Required || isInWholeData || isOnlyCreated || isImported || mayBeUsed {
 		d.below = []string{""}
 	}
 	if len(d.below)+len(d.written) > 0 {

@@ -39,7 +39,7 @@ type source struct {
 	isLibrary bool
 }
 
-func (s *source) isPython() bool { return path.Ext(s.Name) == ".py" }
+func (s *source) quotesPaths() bool { return quotesPaths(s.Name) }
 
 // use is an occurrence of a name in a path.
 type use struct {
@@ -90,7 +90,16 @@ func (f *finder) readProgram() {
 		return
 	}
 	p.start = filepath.ToSlash(f.Code.Start())
-	rest := f.Code.Sources()
+	f.addReached(f.Code.Sources())
+	f.addReached(f.otherLanguages(p.texts()))
+	if p.imports["dotenv"] || p.imports["rootutils"] || p.imports["pyrootutils"] { // they load it by themselves
+		p.addPath(p.sources[0], ".env", "", "")
+	}
+}
+
+// addReached adds those of the given sources to the program to which it leads.
+func (f *finder) addReached(rest []ship.Source) {
+	p := f.program
 	packages := map[string]bool{}
 	for _, s := range rest {
 		packages[path.Dir(s.Name)] = packages[path.Dir(s.Name)] || path.Base(s.Name) == "__init__.py"
@@ -102,7 +111,7 @@ func (f *finder) readProgram() {
 			stem := stemOf(s.Name)
 			isMain := strings.Contains(s.Text, "__main__") || strings.HasPrefix(stem, "test_")
 			isNamed := len(p.uses[path.Base(s.Name)]) > 0
-			isReached := p.words[stem]
+			isReached := p.words[stem] || cmdline.LanguageOf(s.Name) == cmdline.Compiled
 			if cmdline.IsScript(s.Name) {
 				// A package may import its modules by names that it computes.
 				mayBeModule := !isMain && (packages[path.Dir(s.Name)] || p.settings[stem])
@@ -117,9 +126,13 @@ func (f *finder) readProgram() {
 			return isNamed || isReached
 		})
 	}
-	if p.imports["dotenv"] || p.imports["rootutils"] || p.imports["pyrootutils"] { // they load it by themselves
-		p.addPath(p.sources[0], ".env", "", "")
+}
+
+func (p *program) texts() (all []ship.Source) {
+	for _, s := range p.sources {
+		all = append(all, s.Source)
 	}
+	return all
 }
 
 // isNear reports whether the program may load scripts from a directory of the code. A repository of
@@ -139,10 +152,10 @@ func (p *program) leadsTo(name string) bool {
 func (p *program) add(from ship.Source, isLibrary bool) {
 	s := &source{Source: from, isLibrary: isLibrary}
 	s.Text = pathref.WithoutComments(s.Text)
-	if s.isPython() {
+	if s.quotesPaths() {
 		s.Text = prose().ReplaceAllString(s.Text, "")
 	}
-	s.isShell = s.Name == "" || (cmdline.IsScript(s.Name) && !s.isPython())
+	s.isShell = isShell(s.Name)
 	if s.isShell {
 		for _, m := range fileTest().FindAllStringSubmatch(s.Text, -1) {
 			s.tested += m[3] + " "
@@ -158,11 +171,11 @@ func (p *program) add(from ship.Source, isLibrary bool) {
 			if isImport {
 				p.imports[word] = true
 			}
-			if !s.isPython() {
+			if !s.quotesPaths() {
 				p.settings[word] = true
 			}
 		}
-		if isContinued := strings.HasSuffix(previous, ",") || strings.HasSuffix(previous, "("); !isContinued || !s.isPython() {
+		if isContinued := strings.HasSuffix(previous, ",") || strings.HasSuffix(previous, "("); !isContinued || !s.quotesPaths() {
 			previous = ""
 		}
 		p.addLine(s, previous, line)
@@ -170,14 +183,14 @@ func (p *program) add(from ship.Source, isLibrary bool) {
 	}
 }
 
-// addLine indexes the paths in a line. In Python they are in strings.
+// addLine indexes the paths in a line.
 func (p *program) addLine(s *source, previous, line string) {
 	add := func(from, to int) {
 		name := line[from:to]
 		after := line[to:min(len(line), to+maxPath)]
 		before := previous[max(0, len(previous)-maxPath):] + line[max(0, from-maxPath):from]
 		// After a file, the next string is another argument.
-		for rest := after; s.isPython() && path.Ext(name) == ""; {
+		for rest := after; s.quotesPaths() && path.Ext(name) == ""; {
 			m := joined().FindStringSubmatch(rest)
 			if m == nil {
 				break
@@ -199,15 +212,15 @@ func (p *program) addLine(s *source, previous, line string) {
 	if strings.ContainsAny(line, `"'`) {
 		for _, at := range quoted().FindAllStringIndex(line, -1) {
 			hasWords := strings.ContainsAny(line[at[0]+1:at[1]-1], delimiters)
-			if s.isPython() || hasWords {
+			if s.quotesPaths() || hasWords {
 				add(at[0]+1, at[1]-1)
 			}
-			if s.isPython() && hasWords {
+			if s.quotesPaths() && hasWords {
 				words(at[0]+1, at[1]-1, false)
 			}
 		}
 	}
-	if !s.isPython() {
+	if !s.quotesPaths() {
 		words(0, len(line), true)
 	}
 }

@@ -93,7 +93,7 @@ func references(sources []ship.Source, name string) []reference {
 			}
 			i += at
 			at = i + len(name)
-			r, ok := referenceAt(text[max(0, i-maxPath):i], text[at:min(len(text), at+maxPath)], path.Ext(source.Name) == ".py")
+			r, ok := referenceAt(text[max(0, i-maxPath):i], text[at:min(len(text), at+maxPath)], quotesPaths(source.Name))
 			if ok && !seen[r] {
 				seen[r] = true
 				all = append(all, r)
@@ -103,9 +103,9 @@ func references(sources []ship.Source, name string) []reference {
 	return all
 }
 
-// referenceAt interprets a name with the text before and after it, neither of which is empty. In
-// Python a path must be a string, since data is also a common variable.
-func referenceAt(before, after string, python bool) (reference, bool) {
+// referenceAt interprets a name with the text before and after it, neither of which is empty. With
+// inStrings a path must be a string, since data is also a common variable.
+func referenceAt(before, after string, inStrings bool) (reference, bool) {
 	begin := strings.LastIndexAny(before, delimiters) + 1
 	key, above := before[:begin], before[begin:]
 	end := strings.IndexAny(after+"\n", delimiters)
@@ -121,12 +121,12 @@ func referenceAt(before, after string, python bool) (reference, bool) {
 		return reference{}, false // a part of another name
 	case len(above) > 1 && (above[0] == '/' || above[0] == '~'):
 		return reference{}, false // an absolute path or a URL
-	case isBareName && ((python && !isString) || isKey(key, next)):
+	case isBareName && ((inStrings && !isString) || isKey(key, next)):
 		return reference{}, false
-	case python && above == "" && !isString && !strings.ContainsAny(key[strings.LastIndexByte(key, '\n')+1:], `"'`):
+	case inStrings && above == "" && !isString && !strings.ContainsAny(key[strings.LastIndexByte(key, '\n')+1:], `"'`):
 		return reference{}, false // a division
 	}
-	if m := joined().FindStringSubmatch(next); python && m != nil && !strings.HasSuffix(strings.TrimRight(key, `"' `), "[") {
+	if m := joined().FindStringSubmatch(next); inStrings && m != nil && !strings.HasSuffix(strings.TrimRight(key, `"' `), "[") {
 		rest += "/" + m[1]
 	}
 	if i := strings.IndexAny(rest, "$*?{%"); i >= 0 {

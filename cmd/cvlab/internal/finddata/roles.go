@@ -143,15 +143,15 @@ func (p *program) roleInCommand(local string, isDir bool, u use) role {
 // accessOf goes by the line of a path, then by the lines that use its variable or option, and last
 // by the name of that.
 func (p *program) accessOf(u use) access {
-	if a := accessIn(u.before + u.after); a != 0 && u.source.isPython() {
+	if a := accessIn(u.before + u.after); a != 0 && u.source.quotesPaths() {
 		return a
 	}
 	name := keyOf(u.before)
 	start := `[."']` // of args.name or config["name"]
 	scope := p.sources
-	if m := option().FindStringSubmatch(u.before); m != nil && u.source.isPython() {
+	if m := option().FindStringSubmatch(u.before); m != nil && u.source.quotesPaths() {
 		name = m[1]
-	} else if m := assigned().FindStringSubmatch(u.before + " "); m != nil && u.source.isPython() {
+	} else if m := assigned().FindStringSubmatch(u.before + " "); m != nil && u.source.quotesPaths() {
 		name = m[2]
 		start = `\b`
 		if m[1] == "" && name != strings.ToUpper(name) {
@@ -177,7 +177,7 @@ func accessOfVariable(sources []*source, start, name string) (a access) {
 	}
 	argument := regexp.MustCompile(start + regexp.QuoteMeta(name) + `["'\]]* *[,)}/]`)
 	for _, s := range sources {
-		if !s.isPython() || !strings.Contains(s.Text, name) {
+		if !s.quotesPaths() || !strings.Contains(s.Text, name) {
 			continue
 		}
 		for line := range strings.Lines(s.Text) {

@@ -10,6 +10,8 @@ import (
 	"sync"
 
 	"github.com/deveronica/cvlab/fsm/lib/codepath"
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
+	"github.com/deveronica/cvlab/ui/api"
 )
 
 // parent matches references to paths above a directory, such as ../datasets/coco128.
@@ -36,21 +38,16 @@ func (s *Snapshot) referencesAbove(words []string) []string {
 	for _, word := range words {
 		look(word, s.start)
 	}
-	left := int64(readAllForParents)
-	for _, f := range s.Files {
-		if !slices.Contains([]string{".py", ".yaml", ".yml", ".sh", ".json", ".toml", ".cfg", ".ini"}, path.Ext(f.Path)) || f.Link != "" || f.Size > readForParents || f.Size > left {
-			continue
-		}
-		left -= f.Size
-		text, err := os.ReadFile(s.local(f.Path))
-		if err != nil {
-			continue
-		}
-		if s.start == "" || !strings.HasPrefix(f.Path, s.start+"/") {
-			look(string(text), "")
+	mayLeadUp := func(f api.CodeFile) bool {
+		language := cmdline.LanguageOf(f.Path) // a compiled program starts in its build directory
+		return IsSource(f) || (language != "" && language != cmdline.Compiled)
+	}
+	for _, f := range s.Read(mayLeadUp) {
+		if s.start == "" || !strings.HasPrefix(f.Name, s.start+"/") {
+			look(f.Text, "")
 		}
 		if s.start != "" {
-			look(string(text), s.start)
+			look(f.Text, s.start)
 		}
 	}
 	slices.Sort(found)

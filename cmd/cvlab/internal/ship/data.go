@@ -12,7 +12,6 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/fsm/lib/codepath"
 	"github.com/deveronica/cvlab/fsm/lib/subpath"
-	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -169,6 +168,16 @@ func (s *Snapshot) DataDirectories() []string {
 	return slices.Sorted(maps.Keys(found))
 }
 
+// Linked returns the absolute paths for which a run has links to the original.
+func (s *Snapshot) Linked() (all []string) {
+	for _, f := range s.Files {
+		if name, isLinked := codepath.Linked(f.Path); isLinked {
+			all = append(all, s.local(name))
+		}
+	}
+	return all
+}
+
 // Shipped returns the absolute paths of the files that runs get a copy of, and of the directories
 // above them. The value of a symlink that leads out of the tree is its target, and "" otherwise.
 func (s *Snapshot) Shipped() map[string]string {
@@ -182,36 +191,6 @@ func (s *Snapshot) Shipped() map[string]string {
 		}
 		if f.Link != "" && codepath.LeadsOut(f.Path, f.Link) {
 			all[s.local(f.Path)] = f.Link
-		}
-	}
-	return all
-}
-
-// Source is the text of a script or config.
-type Source struct{ Name, Text string }
-
-// IsSource reports whether a shipped file is a script or a config.
-func IsSource(f api.CodeFile) bool {
-	isPlainScript := cmdline.IsScript(f.Path) && path.Ext(f.Path) != ".ipynb"
-	isSetting := cmdline.IsConfig(f.Path) || path.Ext(f.Path) == ".json" || path.Base(f.Path) == "Makefile"
-	return f.Link == "" && (isPlainScript || isSetting)
-}
-
-// Sources returns the shipped scripts and configs, within a size limit, and the targets of the
-// links inside the tree.
-func (s *Snapshot) Sources() []Source {
-	var all []Source
-	left := int64(readAllForParents)
-	for _, f := range s.Files {
-		switch {
-		case strings.HasPrefix(f.Path, ".cvlab/"):
-		case f.Link != "" && !codepath.LeadsOut(f.Path, f.Link):
-			all = append(all, Source{f.Path, f.Link})
-		case IsSource(f) && f.Size <= min(left, readForParents):
-			left -= f.Size
-			if text, err := os.ReadFile(s.local(f.Path)); err == nil {
-				all = append(all, Source{f.Path, string(text)})
-			}
 		}
 	}
 	return all

@@ -82,7 +82,8 @@ func (d *dataSearch) search(ctx context.Context, code *ship.Snapshot, h submitte
 	s := finddata.Submission{Spec: d.spec, Code: code, Getenv: os.Getenv, Kept: d.kept, OnMachine: d.node != ""}
 	s.Waits = len(d.spec.Parents())+len(d.request.After)+len(d.request.AfterAny)+len(d.request.AfterFailure) > 0
 	s.Ask = func(local string) (bool, bool) { return d.ask(ctx, local) }
-	for _, file := range h.scripts() {
+	inOtherLanguages := slices.DeleteFunc(h.pieces(), func(word string) bool { return cmdline.LanguageOf(word) == "" || !isFile(word) })
+	for _, file := range slices.Concat(h.scripts(), inOtherLanguages) {
 		s.Named = append(s.Named, ship.Source{Name: file, Text: head(file, maxScript)})
 	}
 	if d.onSources != nil {

@@ -77,6 +77,10 @@ func (u upload) take(ctx context.Context, ios *term.IO) (*ship.Snapshot, string,
 		return nil, "", errors.Join(fmt.Errorf("runs cannot follow a relative path this far out of the project: write %s instead of %s, "+
 			"or pass --local-data none to run without unregistered data", filepath.Join(s.Start(), far), far), s.Close())
 	}
+	if data := u.data.found.Unsearchable; s != nil && data != "" {
+		return nil, "", errors.Join(fmt.Errorf("git tracks only a part of %s, so a run has links to the rest, which this program's search would skip: "+
+			"give it the subdirectories instead, or register the directory with `cvlab dataset add %s`", data, cmdline.ShellWord(data)), s.Close())
+	}
 	warnOfDocker(ios, u.command)
 	return s, dir, nil
 }

@@ -222,11 +222,11 @@ func hasSecret(secrets []api.ReceivedSecret, name string) bool {
 	return slices.ContainsFunc(secrets, func(s api.ReceivedSecret) bool { return s.Name == name })
 }
 
-// readVariables returns the names that Python, a shell or Hydra reads in a text. Each pattern begins
+// readVariables returns the names that a program, a shell or Hydra reads in a text. Each pattern begins
 // with a literal, which makes the search of a large project fast.
 func readVariables(text string) map[string]bool {
 	read := map[string]bool{}
-	for _, pattern := range []string{`env(?:iron(?:\.get|\.setdefault)?)?[\[(]\s*["'](\w+)`, `\$\{?(?:oc\.env:)?(\w+)`} {
+	for _, pattern := range []string{`env(?:iron(?:\.get|\.setdefault)?)?[\[(]\s*["'](\w+)`, `ENV[\[,] *"(\w+)`, `\$\{?(?:oc\.env:)?(\w+)`} {
 		for _, m := range regexp.MustCompile(pattern).FindAllStringSubmatch(text, -1) {
 			read[m[1]] = true
 		}
