@@ -14,7 +14,7 @@ setup_full_run() {
 	export GOGC=400
 
 	local need missing=() needs=( # COMMAND:DEBIAN_PACKAGE
-		gcc:gcc git:git python3:python3 curl:curl
+		gcc:gcc make:make git:git python3:python3 curl:curl
 		ip:iproute2 nft:nftables                # hosts in network namespaces
 		mkfs.ext4:e2fsprogs fsfreeze:util-linux # disks that hang
 		systemd-analyze:systemd                 # the unit file

@@ -200,6 +200,15 @@ const EnvironmentNone = "none"
 // without an input manifest recognize inputs by it.
 func CodeTime() time.Time { return time.Unix(1_000_000_000, 0) }
 
+// codeMark, in nanoseconds, tells a shipped file that keeps its own time from a result.
+const codeMark = 1001
+
+// CodeTimeAt is CodeTime for a file that keeps its own time, in seconds since 1970.
+func CodeTimeAt(seconds int64) time.Time { return time.Unix(seconds, codeMark) }
+
+// IsCodeTime reports whether t is a result of CodeTime or CodeTimeAt.
+func IsCodeTime(t time.Time) bool { return t.Equal(CodeTime()) || t.Nanosecond() == codeMark }
+
 // NeedsKit says whether the experiment runs by cvlab-kit, so that its node must have it.
 func (s *Spec) NeedsKit() bool { return len(s.Command) == 0 && s.Shell == "" }
 

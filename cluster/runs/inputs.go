@@ -120,7 +120,7 @@ func (in *Inputs) Write(w io.Writer) error {
 // checkpoint copy, and the job has not changed it. A nil manifest uses only info.ModTime.
 func (in *Inputs) Supplied(path string, info fs.FileInfo) bool {
 	if in == nil {
-		return info.ModTime().Equal(fsm.CodeTime())
+		return fsm.IsCodeTime(info.ModTime())
 	}
 	if in.Git != "" && strings.HasPrefix(path, in.Git+"/") {
 		return true

@@ -68,7 +68,7 @@ type File struct {
 
 // LooksSupplied reports whether a file is an input or, judging by its time, a copy of one, as in a
 // job's backup of its code. It is a guess, for leaving such files out of charts and galleries.
-func (f File) LooksSupplied() bool { return f.Input || f.Modified.Equal(fsm.CodeTime()) }
+func (f File) LooksSupplied() bool { return f.Input || fsm.IsCodeTime(f.Modified) }
 
 // Link is a symbolic link inside a run, with the size and time of its target.
 type Link struct {

@@ -226,10 +226,23 @@ func TestWritesComeBackToTheSubmitter(t *testing.T) {
 	l.sh("cvlab project set default --share-code; rm -r data/cache; chmod -R a+rwX data")
 	l.sh(l.users[1]+"cvlab rerun -f --device m1 "+word(id)+"; test ! -e data/cache", "another member's")
 
+	l.rebuildsWhatIsOutOfDate()
+
 	// cvlab-kit runs beside its code, and reaches the copy through two links.
 	l.sh("sh -ec '"+strings.ReplaceAll(smallKit, "'", `'"'"'`)+"mkdir -p data/pets; echo 1 >data/pets/a' ~/kit; chown -R "+l.owner+" ~/kit; cd ~/kit; run -f --yes --python none --device m2 config.yaml; ls data", "sees pets .", "cifar\npets")
 
 	l.continuesWithItsData()
+}
+
+// rebuildsWhatIsOutOfDate follows stanfordnlp/GloVe, whose demo.sh runs make and then names its ignored
+// build directory.
+func (l viewLab) rebuildsWhatIsOutOfDate() {
+	needs.Program(l.t, "make", "make")
+	l.sh(`mkdir -p ~/glove/build ~/glove/data; cd ~/glove; git init -q; printf 'build\ndata\n' >.gitignore
+printf 'all: build/a data/b build/c\nbuild/a data/b: src\n\tcp src $@\nbuild/c: kept\n\tfalse\n' >Makefile
+echo 'make -s; cat build/a data/b build/c' >demo.sh; echo new >src; echo old | tee build/a data/b >build/c
+touch -d 2020-01-01 kept; touch -d 2021-01-01 build/[ac] data/b; touch -d 2022-01-01 src; chown -R `+l.owner+` .
+run -f --device m2 -- sh -e demo.sh`, "new\nnew\nold\n")
 }
 
 // continuesWithItsData moves a run after its data has changed, and completes it while the submitting

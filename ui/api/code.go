@@ -30,6 +30,8 @@ type CodeFile struct {
 	Size       int64  `json:"size"`   // bytes
 	SHA256     string `json:"sha256"` // hex; empty of a link
 	Executable bool   `json:"executable,omitempty"`
+	// Modified is the time that runs see, in seconds since 1970. Without it they see a fixed one.
+	Modified int64 `json:"modified,omitempty"`
 	// Link is where a symbolic link points. One that leads out of the tree leads to the same place on the machine that runs it.
 	Link string `json:"link,omitempty"`
 }

@@ -456,6 +456,7 @@ export interface CodeDiff {
 export interface CodeFile {
   executable?: boolean;
   link?: string;
+  modified?: number;
   path: string;
   sha256: string;
   size: number;

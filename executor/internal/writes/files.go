@@ -84,7 +84,7 @@ func (s *fileSet) addInherited(dir string) bool {
 			return fs.SkipAll
 		}
 		var st unix.Stat_t
-		if err == nil && d.Type().IsRegular() && unix.Lstat(path, &st) == nil && st.Mtim.Sec != fsm.CodeTime().Unix() {
+		if err == nil && d.Type().IsRegular() && unix.Lstat(path, &st) == nil && !fsm.IsCodeTime(time.Unix(st.Mtim.Unix())) {
 			handle, _, _ := unix.NameToHandleAt(unix.AT_FDCWD, path, 0)
 			s.follow(path, handle, &st)
 		}

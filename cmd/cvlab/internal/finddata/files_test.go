@@ -218,6 +218,20 @@ func TestOtherLanguages(t *testing.T) {
 	}
 }
 
+// demo.sh of stanfordnlp/GloVe begins with make, and deepmatcher checks its cache with getmtime. CMake,
+// Ninja, Cargo, Snakemake and setuptools' build_ext also skip what is newer than its sources.
+func TestFilesKeepTheirTimesIfTheProgramComparesThem(t *testing.T) {
+	t.Parallel()
+	needs.Program(t, "git", "git")
+	for command, want := range map[string]bool{"sh demo.sh": true, "python cached.py": true, "python plain.py": false} {
+		p := project{command: command, texts: map[string]string{"demo.sh": "make", "cached.py": "os.path.getmtime(path)", "plain.py": "gym.make(name)"}}
+		_, code := p.find(t, ship.Resolve(t.TempDir()))
+		if got := slices.ContainsFunc(code.Files, func(f api.CodeFile) bool { return f.Modified != 0 }); got != want {
+			t.Errorf("%s: got %t, want %t", command, got, want)
+		}
+	}
+}
+
 func TestInDoubtTheUserDecides(t *testing.T) {
 	needs.Program(t, "git", "git")
 	for want, ask := range map[string]func(string) (bool, bool){

@@ -95,6 +95,9 @@ func Find(ctx context.Context, s Submission, registered []Dataset) Result {
 	var places []ship.Place
 	if s.Code != nil {
 		f.ignoredFiles(ctx)
+		if f.program.comparesTimes() {
+			s.Code.KeepTimes()
+		}
 		missing := f.linkMissingData(ctx)
 		places = s.Code.Places()
 		if s.OnMachine && !slices.Contains(s.Spec.LocalData, spec.NoLocalData) {

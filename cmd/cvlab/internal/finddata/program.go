@@ -128,6 +128,14 @@ func (f *finder) addReached(rest []ship.Source) {
 	}
 }
 
+// comparesTimes reports whether the program may decide by the times of files what is out of date.
+func (p *program) comparesTimes() bool {
+	hasAny := func(words map[string]bool, all ...string) bool {
+		return slices.ContainsFunc(all, func(word string) bool { return words[word] })
+	}
+	return hasAny(p.words, "getmtime", "st_mtime") || hasAny(p.settings, "make", "cmake", "ninja", "cargo", "snakemake", "build_ext")
+}
+
 func (p *program) texts() (all []ship.Source) {
 	for _, s := range p.sources {
 		all = append(all, s.Source)

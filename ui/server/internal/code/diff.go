@@ -119,7 +119,9 @@ func changes(a, b []api.CodeFile) [][2]api.CodeFile {
 			out = append(out, [2]api.CodeFile{{}, b[0]})
 			b = b[1:]
 		default:
-			if a[0] != b[0] {
+			was := a[0]
+			was.Modified = b[0].Modified // a new time is no change
+			if was != b[0] {
 				out = append(out, [2]api.CodeFile{a[0], b[0]})
 			}
 			a = a[1:]

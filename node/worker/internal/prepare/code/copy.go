@@ -24,8 +24,9 @@ type codeList struct {
 }
 
 type codeFile struct {
-	Path string `json:"path"`
-	Link string `json:"link"`
+	Path     string `json:"path"`
+	Link     string `json:"link"`
+	Modified int64  `json:"modified"`
 }
 
 func (l codeList) origin() pathref.Origin {
@@ -45,7 +46,7 @@ func readCodeList(dir string) (codeList, error) {
 }
 
 // complete makes a copy of a tree match its owner's directory by adding empty directories, git
-// data, and symlinks that point outside the tree, such as data -> /mnt/data. The run belongs to the
+// data, times, and symlinks that point outside the tree, such as data -> /mnt/data. The run belongs to the
 // user, so it may follow them.
 func complete(dir string, reach reach) error {
 	list, err := readCodeList(dir)
@@ -73,6 +74,8 @@ func complete(dir string, reach reach) error {
 			err = linkIn(root, f.Path, f.Link)
 		case path.Base(f.Path) == codepath.EmptyFile:
 			err = root.Remove(f.Path)
+		case f.Modified != 0 && f.Link == "":
+			err = root.Chtimes(f.Path, fsm.CodeTimeAt(f.Modified), fsm.CodeTimeAt(f.Modified))
 		}
 		if err != nil {
 			return err

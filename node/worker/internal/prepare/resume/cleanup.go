@@ -133,7 +133,7 @@ func (h *Hook) inferInputs(run runRoot, a *fsm.Attempt, s *fsm.Spec) (*runs.Inpu
 		was := listed.Files[name]
 		switch {
 		case !info.IsDir() && changed > a.StartedAt.Add(clockSkew).UnixNano():
-		case (info.IsDir() || info.ModTime().Equal(fsm.CodeTime())) && requested(name):
+		case (info.IsDir() || fsm.IsCodeTime(info.ModTime())) && requested(name):
 			return runs.FromSubmission
 		case s.Like != 0 && was.Origin == runs.FromRankZero && was.Unchanged(info.Size(), info.ModTime()):
 			return runs.FromSubmission // a shell's copies were listed like those of a rank
