@@ -288,33 +288,6 @@ func (f *finder) leave(local string, cause fsm.LeftCause, isMissed bool) {
 	}
 }
 
-// outsideFiles makes the files follow that the command or the program names by absolute paths.
-func (f *finder) outsideFiles(mentions []pathref.PathMention) {
-	// A run has its own copy of what is shipped, but only the command is redirected to it.
-	mentions = slices.DeleteFunc(slices.Clone(mentions), func(m pathref.PathMention) bool {
-		moved, _ := f.origin.Relocate(m.Key, m.Path, "")
-		return moved != m.Path
-	})
-	inCommand := len(mentions)
-	for _, s := range f.program.sources {
-		if s.Name != "" && strings.Contains(s.Text, "/") {
-			mentions = append(mentions, pathref.AbsolutePaths("", s.Text)...)
-		}
-	}
-	seen := map[string]bool{}
-	for i, m := range mentions {
-		local := f.localOf(m)
-		if seen[local] || len(seen) == maxResolved || !filepath.IsAbs(local) {
-			continue
-		}
-		seen[local] = true
-		mayHang := i >= inCommand && (path.Ext(local) == "" || localdata.Shared(local))
-		if !mayHang && f.isUsersFile(local) && f.admits(local, f.program.roleOf(local, false, f.program.usesOf(local))) {
-			f.visit(directory{reached: ship.OnMachines(local), local: local, below: []string{""}})
-		}
-	}
-}
-
 // unreachable returns the value of Result.Unreachable. An absolute path in the command may replace
 // the relative one, and a source may mean a path from its own directory.
 func (f *finder) unreachable(mentions []pathref.PathMention) string {
@@ -332,17 +305,4 @@ func (f *finder) unreachable(mentions []pathref.PathMention) string {
 		}
 	}
 	return ""
-}
-
-// isUsersFile reports whether a path is a file, but not software or a setting of the account or machine.
-func (f *finder) isUsersFile(local string) bool {
-	info, err := os.Stat(local)
-	if err != nil || !info.Mode().IsRegular() {
-		return false
-	}
-	name := filepath.Base(local)
-	isProgram := (info.Mode()&0o100 != 0 && path.Ext(name) == "") || strings.Contains(name+".", ".so.")
-	dir := filepath.Dir(local)
-	isSetting := (dir == "/" || dir == f.Getenv("HOME")) && strings.HasPrefix(name, ".") && !ship.HasCredentials(local)
-	return !isProgram && !isSetting && !isSoftware(local) && !strings.Contains(local, "-packages/")
 }

@@ -119,11 +119,11 @@ func Find(ctx context.Context, s Submission, registered []Dataset) Result {
 	}
 	for _, source := range s.Named {
 		for _, m := range pathref.AbsolutePaths("", pathref.WithoutComments(source.Text)) {
-			// A script has many paths that are only defaults.
-			f.mention(m, strings.Contains(strings.ToLower(m.Key[strings.LastIndexByte(m.Key, '\n')+1:]+m.Path), "data"))
+			f.mention(m, isCalledData(m) && !f.isReplaced(m))
 		}
 	}
 	f.registeredInCode()
+	f.outsideDirectories()
 	f.weights()
 	f.outsideFiles(mentions)
 	for _, local := range f.linked {

@@ -41,6 +41,7 @@ func (s *Snapshot) withFormer(names []string, former []api.CodeFile) []string {
 func Changed(before, after []api.CodeFile) []string {
 	unmatched := map[string]api.CodeFile{}
 	for _, f := range slices.Concat(before, after) {
+		f.Modified = 0 // a new time is no change
 		if unmatched[f.Path] == f {
 			delete(unmatched, f.Path)
 		} else if isUsers(f) {

@@ -1,0 +1,97 @@
+package finddata
+
+import (
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
+	"github.com/deveronica/cvlab/executor/lib/localdata"
+	"github.com/deveronica/cvlab/fsm/spec/pathref"
+)
+
+// This file makes the unregistered files and directories follow that have absolute paths.
+
+// outsideFiles makes the files follow that the command or the program names by absolute paths.
+func (f *finder) outsideFiles(mentions []pathref.PathMention) {
+	// A run has its own copy of what is shipped, but only the command is redirected to it.
+	mentions = slices.DeleteFunc(slices.Clone(mentions), func(m pathref.PathMention) bool {
+		moved, _ := f.origin.Relocate(m.Key, m.Path, "")
+		return moved != m.Path
+	})
+	inCommand := len(mentions)
+	for _, s := range f.program.sources {
+		if s.Name != "" && strings.Contains(s.Text, "/") {
+			mentions = append(mentions, pathref.AbsolutePaths("", s.Text)...)
+		}
+	}
+	seen := map[string]bool{}
+	for i, m := range mentions {
+		local := f.localOf(m)
+		if seen[local] || len(seen) == maxResolved || !filepath.IsAbs(local) {
+			continue
+		}
+		seen[local] = true
+		mayHang := i >= inCommand && (path.Ext(local) == "" || localdata.Shared(local))
+		if !mayHang && f.isUsersFile(local) && f.admits(local, f.program.roleOf(local, false, f.program.usesOf(local))) {
+			f.visit(directory{reached: ship.OnMachines(local), local: local, below: []string{""}})
+		}
+	}
+}
+
+// isUsersFile reports whether a path is a file, but not software or a setting of the account or machine.
+func (f *finder) isUsersFile(local string) bool {
+	info, err := os.Stat(local)
+	if err != nil || !info.Mode().IsRegular() {
+		return false
+	}
+	name := filepath.Base(local)
+	isProgram := (info.Mode()&0o100 != 0 && path.Ext(name) == "") || strings.Contains(name+".", ".so.")
+	dir := filepath.Dir(local)
+	isSetting := (dir == "/" || dir == f.Getenv("HOME")) && strings.HasPrefix(name, ".") && !ship.HasCredentials(local)
+	return !isProgram && !isSetting && !isSoftware(local) && !strings.Contains(local, "-packages/")
+}
+
+// outsideDirectories makes the directories follow that the program's modules and configs name. Another
+// machine may have older data at the same path.
+func (f *finder) outsideDirectories() {
+	if !f.OnMachine {
+		return
+	}
+	seen := 0
+	for _, s := range f.program.sources {
+		if s.Name == "" || !strings.Contains(s.Text, "/") {
+			continue
+		}
+		for _, m := range pathref.AbsolutePaths("", s.Text) {
+			local := f.localOf(m)
+			isDisk := path.Dir(local) == "/" // or the end of another path, as in root + "/data"
+			if seen++; seen > maxResolved || isDisk || !f.canFollow(local) || len(f.registeredBelow(local)) > 0 || f.isReplaced(m) {
+				continue
+			}
+			r := f.program.roleOf(local, true, f.program.usesOf(local))
+			mayBeData := r != output && isCalledData(m) && !isOutputName(filepath.Base(local))
+			if (r == input || mayBeData) && !isSoftware(local) && localdata.Holds(local) {
+				f.mention(m, true)
+			}
+		}
+	}
+}
+
+func lineBefore(m pathref.PathMention) string { return m.Key[strings.LastIndexByte(m.Key, '\n')+1:] }
+
+func isCalledData(m pathref.PathMention) bool {
+	isAppended := strings.HasSuffix(strings.TrimRight(m.Key, `"' `), "+")
+	return !isAppended && strings.Contains(strings.ToLower(lineBefore(m)+m.Path), "data")
+}
+
+// isReplaced reports whether a path is the default of an option that the command sets.
+func (f *finder) isReplaced(m pathref.PathMention) bool {
+	defined := option().FindStringSubmatch(lineBefore(m))
+	return defined != nil && slices.ContainsFunc(f.Spec.Command, func(word string) bool {
+		name, _, _ := strings.Cut(word, "=")
+		return name == "--"+defined[1]
+	})
+}
