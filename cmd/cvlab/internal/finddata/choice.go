@@ -69,7 +69,7 @@ func (f *finder) candidates() (all []candidate) {
 	var words map[string]bool
 	datasets := map[string]*Dataset{}
 	for _, source := range f.allSources() {
-		for _, m := range pathref.AbsolutePaths("", pathref.WithoutComments(source.Text)) {
+		for _, m := range pathref.AbsolutePaths("", withHomePaths(pathref.WithoutComments(source.Text))) {
 			local := f.localOf(m)
 			if _, known := datasets[local]; !known && len(datasets) < maxResolved && !localdata.Shared(local) {
 				datasets[local], _ = f.datasetOf(local) // it follows links, and a file server may hang

@@ -91,11 +91,12 @@ func TestWhatFollowsFromAMachine(t *testing.T) {
 		"deeplab-xception":       {files: "datasets/voc/a", script: "from mypath import Path", texts: texts{"mypath.py": "return '@/datasets/voc/'", "other.py": "'@/datasets' # __main__"}, want: "@/datasets/voc"},
 		"read by a module":       {files: "d/voc/a d/a/a d/b/a", script: "import cfg; listdir(cfg.ROOT)", texts: texts{"cfg.py": "ROOT = '~/d/voc'\nfonts = '~/d/a'\nsave_dir = '~/d/b'"}, want: "@/d/voc"},
 		"appended":               {files: "data/a", script: "name = root + '@/data'"},
+		"ssd.pytorch":            {files: "data/VOCdevkit/a data/coco/a", ignored: "nothing", script: "import voc", texts: texts{"voc.py": `VOC_ROOT = osp.join(HOME, "data", "VOCdevkit/")`}, want: "@/data/VOCdevkit"},
 		"a replaced default":     {files: "d/voc/a d/coco/a", script: "add_argument('--data', default='@/d/coco')", args: "--data @/d/voc", want: "@/d/voc"},
 		"beside":                 {files: "other/a/best.pt other/a/last.pt", args: "--ckpt ../other/a/best.pt", want: "@/other/a/best.pt!"},
-		"too far up":             {files: "w/a.pth", script: `exists("../../HOME/w/a.pth")`, want: "^../../HOME"},
-		"too far, but replaced":  {files: "w/a.pth", script: `default="../../HOME/w/a.pth"`, args: "--init @/w/a.pth", want: "@/w/a.pth!"},
-		"too far, but unused":    {files: "w/a.pth", texts: texts{"other.py": `load("../../HOME/w/a.pth") # __main__`}},
+		"too far up":             {files: "w/a.pth", script: `exists("../../BASE/w/a.pth")`, want: "^../../BASE"},
+		"too far, but replaced":  {files: "w/a.pth", script: `default="../../BASE/w/a.pth"`, args: "--init @/w/a.pth", want: "@/w/a.pth!"},
+		"too far, but unused":    {files: "w/a.pth", texts: texts{"other.py": `load("../../BASE/w/a.pth") # __main__`}},
 		"without its siblings":   {files: old, ignored: "runs", args: "--ckpt runs/a/best.pt --name b", want: "+runs/a/best.pt"},
 		"tested by a script":     {files: old, ignored: "runs", args: "job.sh", texts: texts{"job.sh": "[ -f runs/a/last.pt ] && a=runs/a/last.pt\nfit runs/b/best.pt $a"}, want: "+runs/b/best.pt -runs/a/last.pt"},
 		"a run's directory":      {files: old, ignored: "runs", args: "--resume runs/a", want: "+runs/a/"},
@@ -149,12 +150,12 @@ func TestWhatFollowsFromAMachine(t *testing.T) {
 			}
 			maps.Copy(p.texts, c.texts)
 			for name, text := range p.texts {
-				p.texts[name] = strings.ReplaceAll(text, "HOME", filepath.Base(home))
+				p.texts[name] = strings.ReplaceAll(text, "BASE", filepath.Base(home))
 			}
 			p.OnMachine = true
 			p.Waits = c.waits
 			found, code := p.find(t, home)
-			if got := describe(found, code, home); got != strings.ReplaceAll(c.want, "HOME", filepath.Base(home)) {
+			if got := describe(found, code, home); got != strings.ReplaceAll(c.want, "BASE", filepath.Base(home)) {
 				t.Errorf("got %q, want %q", got, c.want)
 			}
 			if c.linked != "" && !slices.ContainsFunc(code.Files, func(f api.CodeFile) bool { return f.Link == filepath.Join(code.Root(), c.linked) }) {
@@ -202,6 +203,7 @@ func TestOtherLanguages(t *testing.T) {
 		"nothing tracked":     {command: "./demo data", want: "@/p/data", texts: texts{"a.cpp": search}},
 		"registered":          {command: "./demo data", tracked: "labels.csv", registered: "p/data/train", want: "train=data/train", texts: texts{"a.cpp": search}},
 		"Julia's walkdir":     {command: "julia a.jl", tracked: "labels.csv", want: "@/p/data *data", texts: texts{"a.jl": `for (top, _, files) in walkdir("data")`}},
+		"GNU grep":            {command: "sh a.sh", tracked: "labels.csv", want: "@/p/data *data", texts: texts{"a.sh": "grep -rl cat data/"}},
 		"Bash's globstar":     {command: "bash a.sh", tracked: "labels.csv", want: "@/p/data *data", texts: texts{"a.sh": "shopt -s nullglob globstar\nls data/**/*.png"}},
 	} {
 		t.Run(name, func(t *testing.T) {

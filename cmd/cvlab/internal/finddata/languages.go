@@ -25,9 +25,11 @@ func isShell(name string) bool { return name == "" || (cmdline.IsScript(name) &&
 // projects have many others, which merely build an extension or draw a figure.
 func (s Submission) otherLanguages(known []ship.Source) []ship.Source {
 	byName := map[string]cmdline.Language{}
+	hasScripts := false
 	for _, f := range s.Code.Files {
 		if language := cmdline.LanguageOf(f.Path); language != "" {
 			byName[path.Base(f.Path)] = language
+			hasScripts = hasScripts || language != cmdline.Compiled
 		}
 	}
 	if len(byName) == 0 {
@@ -36,7 +38,8 @@ func (s Submission) otherLanguages(known []ship.Source) []ship.Source {
 	isStarted := map[cmdline.Language]bool{}
 	for _, source := range known {
 		inShell := isShell(source.Name)
-		if !inShell && !quotesPaths(source.Name) {
+		mayStartScript := hasScripts && quotesPaths(source.Name)
+		if !inShell && !mayStartScript {
 			continue
 		}
 		for word := range strings.FieldsFuncSeq(source.Text, func(r rune) bool { return strings.ContainsRune(delimiters, r) }) {
@@ -71,14 +74,19 @@ func (p *program) isOpaque() bool {
 	})
 }
 
-// skipsLinks matches the recursive searches that a run cannot make enter its links.
-var skipsLinks = lazy(`recursive_directory_iterator|\bin walkdir\(|shopt +-s[ \w]* globstar`)
+// skipsLinks matches the recursive searches that a run cannot make enter its links, and greps a
+// command that does so in its arguments.
+var (
+	skipsLinks = lazy(`recursive_directory_iterator|\bin walkdir\(|shopt +-s[ \w]* globstar`)
+	greps      = lazy(`\bgrep\b[^|;]* -[a-zA-Z]*r[^|;]*$`)
+)
 
 // unsearchable returns the value of Result.Unsearchable.
 func (f *finder) unsearchable() string {
 	searches := func(s *source) bool { return path.Ext(s.Name) != ".py" && skipsLinks().MatchString(s.Text) }
-	if !slices.ContainsFunc(f.program.sources, searches) {
-		return ""
+	hasSearch := slices.ContainsFunc(f.program.sources, searches)
+	startsSearch := func(u use) bool {
+		return u.below == "" && !isKey(u.before, u.after) && (hasSearch || greps().MatchString(u.before))
 	}
 	for _, dir := range f.Code.DataDirectories() {
 		isLinkedDirectory := func(local string) bool {
@@ -86,7 +94,7 @@ func (f *finder) unsearchable() string {
 			return dataset == nil && subpath.Within(local, dir) && !isFile(local) && localdata.Holds(local)
 		}
 		_, isLink := f.Code.Reach(dir)
-		isSearched := slices.ContainsFunc(f.program.usesOf(dir), func(u use) bool { return u.below == "" && !isKey(u.before, u.after) })
+		isSearched := slices.ContainsFunc(f.program.usesOf(dir), startsSearch)
 		if !isLink && isSearched && slices.ContainsFunc(f.Code.Linked(), isLinkedDirectory) {
 			return f.Code.Relative(dir)
 		}

@@ -23,8 +23,8 @@ func (f *finder) outsideFiles(mentions []pathref.PathMention) {
 	})
 	inCommand := len(mentions)
 	for _, s := range f.program.sources {
-		if s.Name != "" && strings.Contains(s.Text, "/") {
-			mentions = append(mentions, pathref.AbsolutePaths("", s.Text)...)
+		if s.Name != "" {
+			mentions = append(mentions, pathref.AbsolutePaths("", withHomePaths(s.Text))...)
 		}
 	}
 	seen := map[string]bool{}
@@ -62,10 +62,10 @@ func (f *finder) outsideDirectories() {
 	}
 	seen := 0
 	for _, s := range f.program.sources {
-		if s.Name == "" || !strings.Contains(s.Text, "/") {
+		if s.Name == "" {
 			continue
 		}
-		for _, m := range pathref.AbsolutePaths("", s.Text) {
+		for _, m := range pathref.AbsolutePaths("", withHomePaths(s.Text)) {
 			local := f.localOf(m)
 			isDisk := path.Dir(local) == "/" // or the end of another path, as in root + "/data"
 			if seen++; seen > maxResolved || isDisk || !f.canFollow(local) || len(f.registeredBelow(local)) > 0 || f.isReplaced(m) {
@@ -78,6 +78,23 @@ func (f *finder) outsideDirectories() {
 			}
 		}
 	}
+}
+
+// joinedToHome matches the strings that Python appends to the home directory.
+var joinedToHome = lazy(`(?:\bHOME["'\])]*|Path\.home\(\)|expanduser\(["']~["']\))((?: *[,/+] *["'][^"'\n]+["'])+)`)
+
+// withHomePaths writes paths such as join(HOME, "data", "voc") as "~/data/voc".
+func withHomePaths(text string) string {
+	if !strings.Contains(text, "HOME") && !strings.Contains(text, ".home()") && !strings.Contains(text, "expanduser(") {
+		return text // the search is slow
+	}
+	return joinedToHome().ReplaceAllStringFunc(text, func(match string) string {
+		name := "~"
+		for _, part := range quoted().FindAllString(joinedToHome().FindStringSubmatch(match)[1], -1) {
+			name = path.Join(name, part[1:len(part)-1])
+		}
+		return `"` + name + `"`
+	})
 }
 
 func lineBefore(m pathref.PathMention) string { return m.Key[strings.LastIndexByte(m.Key, '\n')+1:] }

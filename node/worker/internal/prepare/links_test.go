@@ -111,6 +111,11 @@ func TestLinksToDataPassForDirectories(t *testing.T) {
 			if got, _ := pythonOfARun(t, w, python, code, program, env); got != want {
 				t.Errorf("the run differs from the terminal:\n%s", cmp.Diff(want, got))
 			}
+			if name == "copies" {
+				if got, err := pythonOfARun(t, w, python, code, inBash("cp -r . ../to 2>&1"), env); err == nil || !strings.Contains(got, "as a link to your data") {
+					t.Errorf("a copy of the project with the user's own link is not declined: %v: %s", err, got)
+				}
+			}
 			for _, file := range []string{"original/data/raw/a.png", "disk/d.png"} {
 				if _, err := os.Stat(filepath.Join(dir, file)); err != nil {
 					t.Error(err)

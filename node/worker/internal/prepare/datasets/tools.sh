@@ -5,6 +5,7 @@
 
 cvlab_variables=$(export -p) cvlab_functions=''
 name=${0##*/}
+arguments="$name $* "
 tool=$(PATH=${PATH##*"${0%/*}":} && command -v "$name")
 [ "${tool:-$0}" != "$0" ] || tool=$(command -pv "$name") || {
 	echo "$name: command not found" >&2
@@ -17,7 +18,7 @@ set -f
 
 # run executes a command in the caller's environment, whose variables may have the names of ours.
 run() {
-	eval "$cvlab_variables"
+	command eval "$cvlab_variables" 2>/dev/null # some may be read-only
 	eval "exec ${cvlab_functions:+env $cvlab_functions} \"\$@\""
 }
 
@@ -43,22 +44,39 @@ stand_ins() {
 }
 
 # add_source raises follow to -H if a path is a stand-in, and to -L if it has some. The tools then
-# also follow the user's own links. In a backup of the whole project these may lead to any amount of
-# data, so it keeps all links if there are any.
+# also follow the user's own links.
 add_source() {
 	[ -d "$1" ] || [ -h "$1" ] || return 0
 	found=$(stand_ins "$1")
-	[ -n "$found" ] || return 0
 	if [ "$found" = "$1" ]; then
 		follow=${follow:--H}
-		return
+	elif [ -n "$found" ] && is_project_with_links "$1"; then
+		decline_unless_excluded "$1"
+	elif [ -n "$found" ]; then
+		follow=-L
 	fi
-	case $(realpath -- "$CVLAB_CODE_ROOT")/ in
-	"$(realpath -- "$1")"/*)
-		! command -p find "$1" -xdev -type l -xtype d ! -name .venv | grep -qvxF -e "$found" || return 0
-		;;
-	esac
-	follow=-L
+}
+
+# is_project_with_links is true for the whole project if it has other links to directories than those
+# found. They may lead to any amount of data.
+is_project_with_links() {
+	case $(realpath -- "$CVLAB_CODE_ROOT")/ in "$(realpath -- "$1")"/*) ;; *) return 1 ;; esac
+	command -p find "$1" -xdev -type l -xtype d ! -name .venv | grep -qvxF -e "$found"
+}
+
+# decline_unless_excluded exits unless the options leave out the found links, as in a backup of the
+# code, or follow them.
+decline_unless_excluded() {
+	for link in $found; do
+		top=${link#"${1%/}"/}
+		case $arguments in
+		*--exclude*"${top%%/*}"* | *--exclude-from* | *-ignore* | *--filter* | *--include*) continue ;;
+		*--dereference* | *--copy-*links* | *' -L '* | *' -'[ar]'L '* | tar*' -h '*) continue ;;
+		esac
+		echo "cvlab: $name would copy $link as a link to your data. Name the directories to copy instead of" \
+			"the whole project, or exclude ${top%%/*}. To copy the link, call $tool." >&2
+		exit 1
+	done
 }
 
 # add_sources does so for the arguments of cp or rsync, except the destination.
