@@ -252,7 +252,7 @@ func (f *finder) place(ctx context.Context, p ship.Place) {
 	isInWholeData := codepath.IsDataName(dir) && slices.ContainsFunc(references(f.allSources(), dir), reference.whole)
 	isOnlyCreated := isData && len(all) > 0 && len(d.below)+len(d.written) == 0
 	isImported := !isData && f.program.imports[module]
-	mayBeUsed := isData && len(all) == 0 && !f.Spec.NeedsKit() && f.program.isOpaque()
+	mayBeUsed := isData && len(all) == 0 && f.OnMachine && !f.Spec.NeedsKit() && f.program.isOpaque()
 	if p.Required || isInWholeData || isOnlyCreated || isImported || mayBeUsed {
 		d.below = []string{""}
 	}
