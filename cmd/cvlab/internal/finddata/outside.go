@@ -67,8 +67,12 @@ func (f *finder) outsideDirectories() {
 		}
 		for _, m := range pathref.AbsolutePaths("", withHomePaths(s.Text)) {
 			local := f.localOf(m)
-			isDisk := path.Dir(local) == "/" // or the end of another path, as in root + "/data"
-			if seen++; seen > maxResolved || isDisk || !f.canFollow(local) || len(f.registeredBelow(local)) > 0 || f.isReplaced(m) {
+			isDisk := path.Dir(local) == "/"          // or the end of another path, as in root + "/data"
+			isHidden := strings.Contains(local, "/.") // an account's settings and caches
+			if seen++; seen > maxResolved || isDisk || isHidden || f.isReplaced(m) {
+				continue
+			}
+			if !f.canFollow(local) || len(f.registeredBelow(local)) > 0 {
 				continue
 			}
 			r := f.program.roleOf(local, true, f.program.usesOf(local))

@@ -38,9 +38,17 @@ func (s *Snapshot) referencesAbove(words []string) []string {
 	for _, word := range words {
 		look(word, s.start)
 	}
+	startsMATLAB := slices.ContainsFunc(words, func(word string) bool { return cmdline.LanguageOf(word) == cmdline.MATLAB })
 	mayLeadUp := func(f api.CodeFile) bool {
-		language := cmdline.LanguageOf(f.Path) // a compiled program starts in its build directory
-		return IsSource(f) || (language != "" && language != cmdline.Compiled)
+		switch cmdline.LanguageOf(f.Path) {
+		case "":
+			return IsSource(f)
+		case cmdline.Compiled: // its paths are mostly those of headers
+			return false
+		case cmdline.MATLAB: // many Python projects have some for their evaluation
+			return startsMATLAB
+		}
+		return true
 	}
 	for _, f := range s.Read(mayLeadUp) {
 		if s.start == "" || !strings.HasPrefix(f.Name, s.start+"/") {
