@@ -38,6 +38,11 @@ if hasattr(Path, "walk"):
     show(steps(Path("data").walk()))
 with tarfile.open(shutil.make_archive("../packed", "gztar", ".", "data")) as packed:
     show((m.name, m.type, m.size) for m in packed)
+shutil.copytree("data", "../copied", symlinks=True, ignore=shutil.ignore_patterns("val"))
+show((path, path.is_symlink()) for path in Path("../copied").glob("*"))
+os.rename("data/raw", "data/moved"); os.symlink(os.path.realpath("data/val"), "data/made")
+show(steps(os.walk("data")))
+os.rename("data/moved", "data/raw"); os.remove("data/made")
 assert pickle.loads(pickle.dumps(os.walk)) is os.walk and shutil.rmtree.avoids_symlink_attacks
 shutil.rmtree(Path("data/val"))
 shutil.rmtree("data/raw/", ignore_errors=True)
@@ -53,6 +58,7 @@ show data/raw data/val -type f; show data -type f; show data; show; show -name b
 show data -name raw -prune -o -type f -print; show data ! -type d -name '*.png' -exec basename {} ';'; show -L data -type f
 show data -type l; show data -mindepth 2 -type f; show data -mindepth 2 -maxdepth 2; show . -depth -name '*.png'
 mv data/coco data/shipped ..; show data -mindepth 2 -printf '%P\n'; mv ../coco ../shipped data
+mv data/raw data/moved; ln -s "$(realpath data/val)" data/made; show data -name '*.png'; mv data/moved data/raw; rm data/made
 say() { echo "it's $root $1"; }; export -f say; root=mine show data -name a.png -exec bash -c 'say {}' ';'
 show . -maxdepth 2 -name '*.png' -print -delete; show data -name '[bd].png' -print -delete
 show data/val -delete; show data/shipped -delete; show data

@@ -22,8 +22,9 @@ run() {
 	eval "exec ${cvlab_functions:+env $cvlab_functions} \"\$@\""
 }
 
-# stand_ins prints the links at or below a path that lead to their own place in the original tree,
-# or to the substitute for the directory of a laptop. It prints none in an image with BusyBox.
+# stand_ins prints the links at or below a path that lead to their own or former place in the
+# original tree, or to the substitute for the directory of a laptop.
+# It prints none in an image with BusyBox.
 stand_ins() {
 	[ -n "$CVLAB_CODE_ORIGIN" ] && { [ -d "$1" ] || [ -h "$1" ]; } || return 0
 	root=$(realpath -m -- "$CVLAB_CODE_ROOT" 2>/dev/null) || return 0
@@ -38,6 +39,7 @@ stand_ins() {
 			while read -r link && read -r below && read -r target; do
 				case $target in
 				"$original${below:+/$below}" | */by-code/*) [ -h "$target" ] || printf '%s\n' "$link" ;;
+				"$origin"/*) [ -e "$root${target#"$origin"}" ] || [ -h "$target" ] || printf '%s\n' "$link" ;; # it was moved
 				esac
 			done
 	done | sort -u
@@ -166,7 +168,8 @@ find_apart() {
 find_through() {
 	others=''
 	for link in $links; do
-		[ ! -d "$link" ] || others="$others!$newline-samefile$newline$link$newline"
+		case $link in *[*?[\\]*) is=-samefile ;; *) is=-path ;; esac # -path takes a pattern
+		[ ! -d "$link" ] || others="$others!$newline$is$newline$link$newline"
 	done
 	# shellcheck disable=SC2086 # one word in each line
 	run "$tool" -L $starts -nowarn '(' -xtype l $others -prune ')' , -true "$@"

@@ -27,7 +27,13 @@ def is_stand_in(path: "Any", is_kind: "Callable[[str], bool]" = os.path.isdir) -
         return False
     is_counterpart = any(os.path.normpath(os.path.join(origin, place)) == target for origin in origins)
     is_substitute = "/by-code/" in target  # for the directory of a laptop
-    return (is_counterpart or is_substitute) and is_kind(target) and not os.path.islink(target)
+    return (is_counterpart or is_substitute or was_moved(target)) and is_kind(target) and not os.path.islink(target)
+
+
+def was_moved(target: str) -> bool:
+    """Report whether the run has nothing at the place of a path of the original tree."""
+    places = [os.path.join(root, os.path.relpath(target, origin)) for origin in origins if origin and within(target, origin)]
+    return any(not os.path.lexists(place) for place in places)
 
 
 def is_in_run(path: "Any") -> bool:
@@ -136,14 +142,37 @@ def adapt_fsspec(local: "Any") -> None:
 
 
 def adapt_shutil(shutil: "Any") -> None:
-    plain = shutil.rmtree
+    plain, plain_copytree = shutil.rmtree, shutil.copytree
 
     def rmtree(path: "Any", *args: "Any", **kwargs: "Any") -> "Any":
         if kwargs.get("dir_fd") is None and is_stand_in(path):
             return os.unlink(os.fsdecode(path).rstrip("/"))  # as rm -rf does; her files stay
         return plain(path, *args, **kwargs)
 
+    def copytree(src: "Any", dst: "Any", symlinks: bool = False, ignore: "Any" = None, *args: "Any", **kwargs: "Any") -> "Any":
+        if not symlinks or not is_in_run(src):
+            return plain_copytree(src, dst, symlinks, ignore, *args, **kwargs)
+        top = os.fspath(src)
+        later: list[str] = []
+
+        def postpone(directory: "Any", names: "Any") -> "Any":
+            ignored = set(ignore(directory, names) if ignore else ())
+            if os.fspath(directory) != top:  # the library calls copytree for each directory
+                return ignored
+            later.extend(name for name in names if name not in ignored and is_stand_in(os.path.join(top, name), os.path.exists))
+            return ignored.union(later)
+
+        result = plain_copytree(src, dst, symlinks, postpone, *args, **kwargs)
+        for name in later:
+            link, copy = os.path.join(top, name), os.path.join(dst, name)
+            if os.path.isdir(link):
+                plain_copytree(link, copy, symlinks, ignore, *args, **kwargs)
+            else:
+                shutil.copy2(link, copy)
+        return result
+
     replace(shutil, "rmtree", rmtree)
+    replace(shutil, "copytree", copytree)
 
 
 def adapt_tarfile(tarfile: "Any") -> None:
