@@ -74,8 +74,8 @@ func (p *program) isOpaque() bool {
 	})
 }
 
-// skipsLinks matches the recursive searches that a run cannot make enter its links, and greps a
-// command that does so in its arguments.
+// skipsLinks matches recursive searches that skip links and that a run cannot adapt. greps matches the
+// text before an argument of grep -r, which is one too.
 var (
 	skipsLinks = lazy(`recursive_directory_iterator|\bin walkdir\(|shopt +-s[ \w]* globstar`)
 	greps      = lazy(`\bgrep\b[^|;]* -[a-zA-Z]*r[^|;]*$`)

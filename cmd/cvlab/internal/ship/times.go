@@ -2,7 +2,7 @@ package ship
 
 import "os"
 
-// KeepTimes gives runs the modification times of the files, for a program that compares them. Other
+// KeepTimes records the modification times of the files, for a program that compares them. Other
 // snapshots have none, so that equal content has one digest.
 func (s *Snapshot) KeepTimes() {
 	for i, f := range s.Files {

@@ -12,8 +12,8 @@ import (
 //go:embed tools.sh
 var toolsScript string
 
-// ToolsHook gives a run with links to unregistered data commands that enter them. It must follow the
-// hooks that set PATH.
+// ToolsHook wraps a run's cp, find, rsync and tar, so that they enter the links to unregistered data.
+// It must follow the hooks that set PATH.
 type ToolsHook struct{}
 
 // Name implements hook.Hook.
