@@ -3,14 +3,13 @@ package cluster
 import (
 	"context"
 	"errors"
-	"os"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/raftlog"
+	"github.com/deveronica/cvlab/executor/lib/passes"
 	"github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/fsm"
 )
@@ -158,9 +157,13 @@ func TestAFollowerWhoseDiskHangsStopsAnswering(t *testing.T) {
 func TestALeaderOnAFullDiskUsesItsReserveThenStops(t *testing.T) {
 	t.Parallel()
 	leader, followers := votingLab(t, func(*Tuning) {})
+	// Only the log sees a full disk, so the next measurement would restore the reserve.
+	if err := leader.passes.Hold(t.Context(), passes.DiskState); err != nil {
+		t.Fatal(err)
+	}
 	leader.disk.Fail(syscall.ENOSPC)
 	submit(t, leader, "from the reserve")
-	if _, err := os.Stat(filepath.Join(leader.dir, "reserve")); err == nil && leader.member.Disk() != raftlog.DiskFull {
+	if leader.member.Disk() != raftlog.DiskFull {
 		t.Error("the reserve was not given up")
 	}
 	leader.disk.FailAll(syscall.ENOSPC)
@@ -175,6 +178,7 @@ func TestALeaderOnAFullDiskUsesItsReserveThenStops(t *testing.T) {
 		}
 	}
 
+	leader.passes.Release(passes.DiskState)
 	leader.start(again)
 	submit(t, leader, "back")
 	eventually(t, "its disk has room again", func() bool { return followers[0].member.DiskNote().IsZero() || publish(leader) })

@@ -19,6 +19,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/cluster/raftlog"
 	"github.com/deveronica/cvlab/cluster/raftlog/raftlogtest"
+	"github.com/deveronica/cvlab/executor/lib/passes"
 	"github.com/deveronica/cvlab/executor/lib/processes"
 	"github.com/deveronica/cvlab/executor/testlib/leaks"
 	"github.com/deveronica/cvlab/executor/testlib/powerloss"
@@ -49,6 +50,7 @@ type machine struct {
 	name   string
 	dir    string
 	disk   *raftlogtest.FaultyLog // of the present or last member
+	passes passes.Control
 	tuning Tuning
 	addr   string // mesh
 	gossip string
@@ -75,6 +77,7 @@ func (m *machine) options() Options {
 		Logger: testLog(m.t, m.name), Tuning: m.tuning, Disk: raftlog.DiskLimits{Reserve: 1 << 20, Floor: 1 << 20},
 		DiskOf: func(payload []byte) raftlog.DiskState { return raftlog.DiskState(payload) },
 		Health: func() []byte { return []byte(m.member.Disk()) },
+		Passes: &m.passes,
 		store:  func(inner raftlog.Store) raftlog.Store { m.disk = raftlogtest.NewFaultyLog(inner); return m.disk },
 	}
 }
