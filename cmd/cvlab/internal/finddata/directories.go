@@ -200,7 +200,7 @@ func (f *finder) withTargets(d fsm.Directory) []fsm.Directory {
 		switch {
 		case f.shipped[name] != "":
 			d.Except = append(d.Except, e.Name())
-		case dataset != nil || !isOutside || isSoftware(target) || !localdata.Holds(target):
+		case dataset != nil || !isOutside || localdata.IsSoftware(target) || !localdata.Holds(target):
 		case localdata.Shared(target):
 			targets = append(targets, fsm.Directory{Path: target})
 		case !isFile(target) && len(d.Links) < maxListed && !f.leadsToDataset(target):

@@ -242,7 +242,7 @@ func (f *finder) admits(local string, r role) bool {
 	case r == output:
 		f.leave(local, fsm.LeftOutput, false)
 		return false
-	case !isArgument && !isProjectEnv && ship.HasCredentials(local):
+	case !isArgument && !isProjectEnv && localdata.HasCredentials(local):
 		f.leave(local, fsm.LeftCredential, true)
 		return false
 	case r == input || !f.program.looksLikeOutput(local):

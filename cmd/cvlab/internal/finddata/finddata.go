@@ -227,7 +227,7 @@ func (f *finder) allSources() []ship.Source {
 // place examines a directory or file that runs reach by a relative path.
 func (f *finder) place(ctx context.Context, p ship.Place) {
 	name := path.Base(p.Path)
-	if (f.Spec.NeedsKit() && !subpath.Within(p.Path, "data")) || isSoftware(p.Local) {
+	if (f.Spec.NeedsKit() && !subpath.Within(p.Path, "data")) || localdata.IsSoftware(p.Local) {
 		return // the kit runs beside its code, and has only data linked there
 	}
 	if f.Code.IsFarAbove(p.Local) && !f.program.leadsTo(p.Path) {
@@ -283,7 +283,7 @@ func (f *finder) mention(m pathref.PathMention, likely bool) {
 			}
 		}
 	}
-	if info, err := os.Stat(local); err == nil && info.IsDir() && !isSoftware(local) && !isGeneral(local, f.Getenv("HOME")) {
+	if info, err := os.Stat(local); err == nil && info.IsDir() && !localdata.IsSoftware(local) && !localdata.IsGeneral(local, f.Getenv("HOME")) {
 		f.visit(directory{reached: local, local: local, below: []string{""}, optional: !likely})
 	}
 }
@@ -305,33 +305,6 @@ func (f *finder) provide(d *Dataset, sub, at string) bool {
 	}
 	f.inputs, f.Datasets = append(f.inputs, in), append(f.Datasets, Found{in, d})
 	return true
-}
-
-// isSoftware reports whether a directory belongs to a Python environment or to the system.
-func isSoftware(local string) bool {
-	for _, dir := range []string{"/bin", "/boot", "/dev", "/etc", "/lib", "/lib64", "/proc", "/run", "/sbin", "/sys", "/usr"} {
-		if subpath.Within(local, dir) && !subpath.Within(local, "/dev/shm") && !subpath.Within(local, "/run/media") {
-			return true
-		}
-	}
-	for dir := local; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
-		if exists(dir, "pyvenv.cfg") || exists(dir, "conda-meta") {
-			return true
-		}
-	}
-	return false
-}
-
-// isGeneral reports whether a directory is a home, a temporary directory or a project rather than
-// data.
-func isGeneral(local, home string) bool {
-	if slices.Contains([]string{"/dev/shm", "/var/tmp", "/opt", "/var"}, local) || subpath.Within(home, local) || subpath.Within(os.TempDir(), local) {
-		return true
-	}
-	if exists(local, "pyproject.toml") || exists(local, "setup.py") || exists(local, "__init__.py") {
-		return true
-	}
-	return exists(local, ".git") && slices.ContainsFunc(localdata.Entries(local), func(e os.DirEntry) bool { return path.Ext(e.Name()) == ".py" })
 }
 
 func exists(dir, name string) bool {

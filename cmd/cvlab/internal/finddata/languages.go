@@ -59,7 +59,7 @@ func (s Submission) otherLanguages(known []ship.Source) []ship.Source {
 // isOwnBinary reports whether a word is the relative path of a compiled program.
 func (s Submission) isOwnBinary(word string) bool {
 	local := filepath.Join(s.Code.Start(), word)
-	if !strings.Contains(word, "/") || path.IsAbs(word) || !isFile(local) || isSoftware(local) {
+	if !strings.Contains(word, "/") || path.IsAbs(word) || !isFile(local) || localdata.IsSoftware(local) {
 		return false
 	}
 	file, err := elf.Open(local)

@@ -1,7 +1,6 @@
 package finddata
 
 import (
-	"os"
 	"path"
 	"path/filepath"
 	"slices"
@@ -35,23 +34,10 @@ func (f *finder) outsideFiles(mentions []pathref.PathMention) {
 		}
 		seen[local] = true
 		mayHang := i >= inCommand && (path.Ext(local) == "" || localdata.Shared(local))
-		if !mayHang && f.isUsersFile(local) && f.admits(local, f.program.roleOf(local, false, f.program.usesOf(local))) {
+		if !mayHang && localdata.IsUsersFile(local, f.Getenv("HOME")) && f.admits(local, f.program.roleOf(local, false, f.program.usesOf(local))) {
 			f.visit(directory{reached: ship.OnMachines(local), local: local, below: []string{""}})
 		}
 	}
-}
-
-// isUsersFile reports whether a path is a file, but not software or a setting of the account or machine.
-func (f *finder) isUsersFile(local string) bool {
-	info, err := os.Stat(local)
-	if err != nil || !info.Mode().IsRegular() {
-		return false
-	}
-	name := filepath.Base(local)
-	isProgram := (info.Mode()&0o100 != 0 && path.Ext(name) == "") || strings.Contains(name+".", ".so.")
-	dir := filepath.Dir(local)
-	isSetting := (dir == "/" || dir == f.Getenv("HOME")) && strings.HasPrefix(name, ".") && !ship.HasCredentials(local)
-	return !isProgram && !isSetting && !isSoftware(local) && !strings.Contains(local, "-packages/")
 }
 
 // outsideDirectories makes the directories follow that the program's modules and configs name. Another
@@ -77,7 +63,7 @@ func (f *finder) outsideDirectories() {
 			}
 			r := f.program.roleOf(local, true, f.program.usesOf(local))
 			mayBeData := r != output && isCalledData(m) && !isOutputName(filepath.Base(local))
-			if (r == input || mayBeData) && !isSoftware(local) && localdata.Holds(local) {
+			if (r == input || mayBeData) && !localdata.IsSoftware(local) && localdata.Holds(local) {
 				f.mention(m, true)
 			}
 		}

@@ -2,13 +2,12 @@ package ship
 
 import (
 	"context"
-	"io"
-	"os"
 	"path"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/fsm/credential"
 	"github.com/deveronica/cvlab/ui/api"
 )
@@ -18,7 +17,7 @@ import (
 // in it.
 func (s *Snapshot) withhold(asked []string) {
 	s.remove(func(f api.CodeFile) bool {
-		if f.Link != "" || strings.HasPrefix(f.Path, api.CodeOwnFiles) || !HasCredentials(s.local(f.Path)) {
+		if f.Link != "" || strings.HasPrefix(f.Path, api.CodeOwnFiles) || !localdata.HasCredentials(s.local(f.Path)) {
 			return false
 		}
 		if slices.ContainsFunc(asked, func(w string) bool { return path.Clean(filepath.ToSlash(w)) == f.Path }) {
@@ -47,24 +46,6 @@ func (s *Snapshot) Withheld() (all []string) {
 // deleted locally.
 func (s *Snapshot) isWithheld(name string) bool {
 	return slices.Contains(s.withheld, name) || (credential.IsFile(name) && !s.has(name))
-}
-
-// HasCredentials reports whether a file on this computer holds credentials.
-func HasCredentials(local string) bool {
-	name := filepath.ToSlash(local)
-	if credential.IsFile(name) {
-		return true
-	}
-	if !credential.MayBeFile(name) {
-		return false
-	}
-	file, err := os.Open(local)
-	if err != nil {
-		return false // the upload will report the error
-	}
-	defer file.Close()
-	text, err := io.ReadAll(io.LimitReader(file, credential.MostRead+1))
-	return err == nil && len(text) > 0 && len(text) <= credential.MostRead && credential.InFile(name, text)
 }
 
 // hideInIndex makes Git in a run treat the named missing files as unchanged.
