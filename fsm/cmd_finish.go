@@ -151,6 +151,9 @@ func (t *tx) afterAttempt(e *Experiment, a *Attempt, spec *Spec) {
 		e.Message = a.Message // else the reason of the cancel stays; the attempt keeps how it ended
 	}
 	switch {
+	case t.view().findsTooMuch(a) && !e.Cancelling:
+		e.Class, e.Message = ClassUserError, message.New("terminal.unlisted_many", "count", maxUnlisted)
+		t.end(e, Failed)
 	case !a.Rejected.IsZero() && !e.Cancelling && a.Class != ClassCancelled:
 		e.Status, e.AvoidNode, e.Message = Pending, "", a.Rejected
 	case a.Class == ClassCompleted:

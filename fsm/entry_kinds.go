@@ -112,6 +112,7 @@ var commandKinds = sync.OnceValue(func() map[string]commandKind {
 		{new(ReportScan), Version20},
 		{new(ReportPutBack), Version20},
 		{new(UseLatest), Version20},
+		{new(ReportUnlisted), Version20},
 	}
 	byName := make(map[string]commandKind, len(all))
 	for _, k := range all {

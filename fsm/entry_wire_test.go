@@ -147,6 +147,7 @@ func grownCommands() map[string]fsm.Command {
 		"want-scan":          &fsm.WantScan{Batch: 7},
 		"report-scan":        &fsm.ReportScan{Batch: 7, Seen: 9, Trees: []fsm.TreeInfo{{ID: "t", Kind: fsm.TreeDataset, Owner: "ana", Lineage: "/data", Path: "/data"}}},
 		"report-put-back":    &fsm.ReportPutBack{Experiment: 7, Changed: true, Reason: message.New("terminal.removed")},
+		"report-unlisted":    &fsm.ReportUnlisted{Node: "NODEIDNODEIDNODEIDNODEIDNO", Path: "/data/a/1", Directories: []fsm.Directory{{Path: "/data/a"}}, Discard: true},
 		"use-latest":         &fsm.UseLatest{Batch: 7, Node: "NODEIDNODEIDNODEIDNODEIDNO"},
 		"accounts-shared":    &fsm.SetAccounts{Shared: new(true)},
 		"update-account":     &fsm.Update{Node: fsm.Node{ID: "NODEIDNODEIDNODEIDNODEIDNO", JoinedAt: epoch, Account: "adm"}},

@@ -72,7 +72,10 @@ func (t *tx) setInvalid(a *Attempt, why message.Message) {
 }
 
 // Discarded reports whether an attempt was rejected because its results are not valid.
-func (a *Attempt) Discarded() bool { return a.Mismatch && !a.Invalid.IsZero() && !a.Rejected.IsZero() }
+func (a *Attempt) Discarded() bool {
+	isInvalid := (a.Mismatch && !a.Invalid.IsZero()) || !a.Unlisted.IsZero()
+	return isInvalid && !a.Rejected.IsZero()
+}
 
 // rarestModel returns the model among some of a machine's GPUs of which it has the fewest, or "",
 // and whether there was a choice. An error does not name its GPU, and blaming that model leaves the

@@ -111,37 +111,51 @@ func (e *Experiment) lacksPutBack() bool {
 	return e.PutBack != nil && !e.PutBack.Reason.IsZero() && e.HasFiles()
 }
 
-// InPlaceOn returns the machine on which a run that has no Copies uses its directories themselves,
-// or "" if it needs copies everywhere.
+// InPlaceOn returns the machine on which a run uses its directories themselves, or "" if it needs
+// copies everywhere.
 func (v View) InPlaceOn(s *Spec) string {
 	if a := v.Attempt(s.Continues); a != nil && v.Experiment(a.Experiment).lacksPutBack() {
 		return "" // the checkpoint to continue from may be among those files
 	}
-	if s.Terminal.Borrowed || s.Device.Nodes > 1 || len(v.Unreturned(s)) > 0 {
+	if s.Terminal.Borrowed || s.Device.Nodes > 1 || slices.ContainsFunc(s.Inputs, Input.IsCopy) || len(v.Unreturned(s)) > 0 {
 		return ""
 	}
 	return s.Terminal.Node
 }
 
-// WithScan returns the inputs of an experiment's spec, and those that it would get as Copies.
-func (v View) WithScan(e *Experiment, s *Spec) []Input {
-	if e.Copies != nil || len(s.Directories()) == 0 || v.Batch(e.Batch) == nil { // a preview has none
-		return s.Inputs
+// Uncopied returns those of a scan's inputs that a spec has no copy of, and whether it needs any. A run
+// that has started keeps its Copies, but a ReportUnlisted may have added directories since.
+func (s *Spec) Uncopied(scanned []Input) (inputs []Input, needsScan bool) {
+	isCopied := func(dir string) bool {
+		return slices.ContainsFunc(s.Inputs, func(in Input) bool { return in.IsCopy() && in.Path == dir })
 	}
-	return slices.Concat(s.Inputs, v.Batch(e.Batch).Scan.Inputs)
+	inputs = slices.DeleteFunc(slices.Clone(scanned), func(in Input) bool { return isCopied(in.Path) })
+	return inputs, slices.ContainsFunc(s.Directories(), func(d Directory) bool { return !isCopied(d.Path) })
 }
 
-// assignCopies sets an experiment's Copies to the last scan, unless it uses its directories in place
-// on a machine. It returns the reason if there are none yet.
+// WithScan returns the inputs of an experiment's spec, and those that it would get as Copies.
+func (v View) WithScan(e *Experiment, s *Spec) []Input {
+	if len(s.Directories()) == 0 || v.Batch(e.Batch) == nil { // a preview has none
+		return s.Inputs
+	}
+	added, _ := s.Uncopied(v.Batch(e.Batch).Scan.Inputs)
+	return slices.Concat(s.Inputs, added)
+}
+
+// assignCopies completes an experiment's Copies from the last scan, unless it uses its directories in
+// place on a machine. It returns the reason if there is no scan yet.
 func (t *tx) assignCopies(e *Experiment, node string) message.Message {
-	b := t.view().Batch(e.Batch)
 	s := t.view().Spec(e)
-	switch {
-	case len(s.Directories()) == 0 || e.Copies != nil || t.view().InPlaceOn(s) == node:
-	case len(b.Scan.Inputs) == 0:
+	switch added, needsScan := s.Uncopied(t.view().Batch(e.Batch).Scan.Inputs); {
+	case !needsScan || t.view().InPlaceOn(s) == node:
+	case len(added) == 0:
 		return message.New("terminal.scanning", "node", t.nameOf(s.Terminal.Node))
 	default:
-		e.Copies = &Copies{Inputs: b.Scan.Inputs}
+		had := *cmp.Or(e.Copies, &Copies{})
+		isReplaced := func(old Input) bool {
+			return slices.ContainsFunc(added, func(in Input) bool { return subpath.Within(old.Path, in.Path) })
+		}
+		e.Copies = &Copies{Inputs: append(slices.DeleteFunc(slices.Clone(had.Inputs), isReplaced), added...), Read: had.Read}
 	}
 	return message.Message{}
 }
@@ -222,7 +236,8 @@ func (*ReportScan) Kind() string { return "report-scan" }
 
 func (c *ReportScan) apply(t *tx) Result {
 	old := t.batches.get(c.Batch)
-	if old == nil || !old.Scan.Wanted || (c.Problem.IsZero() && len(c.Trees) != len(old.Spec.Directories())) {
+	isOf := func(info TreeInfo, d Directory) bool { return info.Lineage == d.Path }
+	if old == nil || !old.Scan.Wanted || (c.Problem.IsZero() && !slices.EqualFunc(c.Trees, old.Spec.Directories(), isOf)) {
 		return refuse(Conflict, message.New("state.tree_invalid"))
 	}
 	b := *old

@@ -350,6 +350,8 @@ type Attempt struct {
 	Invalid message.Message `json:"invalid,omitzero"`
 	// Missing is as in Finish.
 	Missing string `json:"missing,omitempty"`
+	// Unlisted is the reason of a ReportUnlisted.
+	Unlisted message.Message `json:"unlisted,omitzero"`
 	// Adopted says that the state of an earlier epoch made it, and this one took it up again.
 	Adopted bool `json:"adopted,omitempty"`
 	// DiskBytes is how much its files take on its machines, without copies; 0 until that is known. DiskFinal says that they were measured after its end.

@@ -8,12 +8,16 @@ type Terminal struct {
 	// Node is the submitting machine, or "" if the computer is not part of the cluster. A request has
 	// its name, and the state its ID.
 	Node string `json:"node,omitempty"`
+	// Home is the home directory there. A run may have another.
+	Home string `json:"home,omitempty"`
 	// Directories are the unregistered data on that machine. None lies in another.
 	Directories []Directory `json:"directories,omitempty"`
 	// Own are the data directories of which a run may have its own.
 	Own []OwnData `json:"own,omitempty"`
 	// Borrowed is set if they are another user's. Runs then get only copies, and put nothing back.
 	Borrowed bool `json:"borrowed,omitempty"`
+	// NoSearch is set by --local-data none. A run then reads what its machine has.
+	NoSearch bool `json:"no_search,omitempty"`
 	// Variables names those of Spec.Exported that the command or its sources read.
 	Variables []string `json:"variables,omitempty"`
 	// Shipped lists the paths that are part of the code only because something names them.
@@ -21,6 +25,9 @@ type Terminal struct {
 	// Left lists what the command or its sources name, but the run does not get.
 	Left []LeftBehind `json:"left,omitempty"`
 }
+
+// MaxDirectories leaves room among MaxInputs for datasets and environments.
+const MaxDirectories = MaxInputs / 2
 
 // Directory is unregistered data. Runs on the submitting machine use it in place, and others get a
 // copy at the same path.

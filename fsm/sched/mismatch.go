@@ -125,7 +125,7 @@ func (fh *failureHistory) hasSubstitute(n *need, user string, spec *fsm.Spec) bo
 // hardware.
 func HasOtherHardware(v fsm.View, a *fsm.Attempt) bool {
 	for old := range v.Attempts(a.Experiment) {
-		if old.Discarded() && old.Node == a.Node && slices.Equal(modelsOf(v, old), modelsOf(v, a)) {
+		if old.Discarded() && old.Mismatch && old.Node == a.Node && slices.Equal(modelsOf(v, old), modelsOf(v, a)) {
 			return false
 		}
 	}

@@ -24,14 +24,15 @@ type terminal struct {
 	requested bool
 }
 
-// terminalOf returns nil for a spec without directories, or with the copies of a started run.
+// terminalOf returns nil for a spec without directories, or with copies of them all.
 func (s *survey) terminalOf(batch uint64, spec *fsm.Spec) *terminal {
-	if len(spec.Directories()) == 0 || slices.ContainsFunc(spec.Inputs, fsm.Input.IsCopy) {
-		return nil
-	}
 	var scan fsm.Scan
 	if b := s.view.Batch(batch); b != nil { // a preview has none
 		scan = b.Scan
+	}
+	copies, needsScan := spec.Uncopied(scan.Inputs)
+	if !needsScan {
+		return nil
 	}
 	node := spec.Terminal.Node
 	isEdited := func(in fsm.Input) bool { return !s.view.Tree(in.Tree).CompleteOn(node) }
@@ -39,7 +40,7 @@ func (s *survey) terminalOf(batch uint64, spec *fsm.Spec) *terminal {
 	t := &terminal{batch: batch, inPlace: s.view.InPlaceOn(spec), requested: scan.Wanted, lacking: unable}
 	switch online := s.isOnline(node); {
 	case len(scan.Inputs) > 0 && (isCurrent || !online):
-		t.copies = scan.Inputs
+		t.copies = copies
 		t.lacking = noShortage
 	case !online:
 		t.why = message.New("terminal.offline", "node", s.nodeName(node))

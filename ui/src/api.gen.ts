@@ -2823,7 +2823,9 @@ export interface Takeover {
 export interface Terminal {
   borrowed?: boolean;
   directories?: Array<Directory> | null;
+  home?: string;
   left?: Array<LeftBehind> | null;
+  no_search?: boolean;
   node?: string;
   own?: Array<OwnData> | null;
   shipped?: Array<string> | null;

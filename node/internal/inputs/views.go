@@ -105,7 +105,7 @@ func (w *Views) needed(v fsm.View) map[viewer]demand {
 			seen[e.Batch] = seen[e.Batch] || isTypical
 			s := v.Spec(e)
 			for _, in := range v.WithScan(e, s) {
-				isUnused := in.IsCopy() && e.Copies == nil && v.InPlaceOn(s) == w.self
+				isUnused := in.IsCopy() && v.InPlaceOn(s) == w.self
 				if original, held := isOriginal[in.Tree]; held && !isUnused {
 					who := viewer{v.Batch(e.Batch).User, in.Tree}
 					needed[who] = demand{max(needed[who].batch, e.Batch), original}

@@ -28,6 +28,9 @@ func resolveInputs(v fsm.View, user string, s *fsm.Spec, snapshots []string, old
 	if err := resolveTerminal(v, s); err != nil {
 		return nil, err
 	}
+	if s.Terminal != nil && !search {
+		s.Terminal.NoSearch = true
+	}
 	s.Inputs = slices.Clone(s.Inputs)
 	for i, in := range s.Inputs {
 		if in.Kind != fsm.TreeDataset {

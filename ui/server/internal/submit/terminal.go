@@ -13,9 +13,6 @@ import (
 	"github.com/deveronica/cvlab/ui/pick"
 )
 
-// maxDirectories leaves room among fsm.MaxInputs for datasets and environments.
-const maxDirectories = fsm.MaxInputs / 2
-
 // resolveTerminal checks a spec's Terminal, and replaces the name of its machine by the ID. Where
 // directories cannot follow, the run needs a machine that has them.
 func resolveTerminal(v fsm.View, s *fsm.Spec) error {
@@ -31,6 +28,9 @@ func resolveTerminal(v fsm.View, s *fsm.Spec) error {
 	isMember := t.Node != "" && n != nil && !n.Removed
 	if isMember && v.Version() >= fsm.Version20 {
 		t.Node = n.ID
+		if t.Home = path.Clean(t.Home); !isAbsolute(t.Home) {
+			t.Home = ""
+		}
 		t.Directories = withArriving(v, &t)
 		return nil
 	}
@@ -38,6 +38,7 @@ func resolveTerminal(v fsm.View, s *fsm.Spec) error {
 		s.LocalData = append(s.LocalData, d.Path)
 	}
 	t.Node = ""
+	t.Home = ""
 	t.Directories = nil
 	t.Own = nil
 	if v.Version() < fsm.Version20 {
@@ -71,7 +72,7 @@ func validDirectories(all []fsm.Directory) bool {
 		overlaps := func(o fsm.Directory) bool { return subpath.Within(d.Path, o.Path) || subpath.Within(o.Path, d.Path) }
 		entries := slices.AppendSeq(slices.Concat(d.Only, d.Except), maps.Keys(d.Links))
 		isMalformed := !isAbsolute(d.Path) || slices.ContainsFunc(entries, func(name string) bool { return !isRelative(name) })
-		if i == maxDirectories || isMalformed || slices.ContainsFunc(all[:i], overlaps) {
+		if i == fsm.MaxDirectories || isMalformed || slices.ContainsFunc(all[:i], overlaps) {
 			return false
 		}
 	}
@@ -82,7 +83,7 @@ func validOwn(all []fsm.OwnData) bool {
 	isMalformed := func(own fsm.OwnData) bool {
 		return !isAbsolute(own.Path) || !isRelative(own.At)
 	}
-	return len(all) <= maxDirectories && !slices.ContainsFunc(all, isMalformed)
+	return len(all) <= fsm.MaxDirectories && !slices.ContainsFunc(all, isMalformed)
 }
 
 // inheritedTerminal returns the Terminal of s, which repeats e for a user.

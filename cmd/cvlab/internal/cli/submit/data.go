@@ -154,6 +154,9 @@ const maxShipped = 100
 func (d *dataSearch) complete(p *report, r *api.AddRequest) {
 	t := *cmp.Or(r.Terminal, &fsm.Terminal{})
 	t.Node = d.node
+	if d.node != "" {
+		t.Home = filepath.ToSlash(expandHome("~/"))
+	}
 	t.Directories = d.found.Directories
 	t.Own = d.found.Own
 	t.Shipped = d.shipped[:min(len(d.shipped), maxShipped)]

@@ -1,0 +1,93 @@
+package fsm
+
+import (
+	"slices"
+
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
+	"github.com/deveronica/cvlab/fsm/message"
+)
+
+// maxUnlisted is how many attempts of an experiment may find further data.
+const maxUnlisted = 12
+
+// ComparesReads reports whether a run on a machine may read other data than its terminal, at paths
+// that the submission has not found. Another member has another home on any machine.
+func (s *Spec) ComparesReads(node string) bool {
+	t := s.Terminal
+	if t == nil || t.Node == "" || t.NoSearch || s.Interactive {
+		return false
+	}
+	return t.Node != node || t.Borrowed
+}
+
+// ReportUnlisted says that an attempt uses data that its machine lacks or has with other content than
+// the submitting one. The attempt is stopped, and its whole batch gets that data from then on.
+type ReportUnlisted struct {
+	Token Token  `json:"token"`
+	Node  string `json:"node"`
+	// Path is one at which the machines differ.
+	Path        string      `json:"path"`
+	Directories []Directory `json:"directories,omitempty"`
+	// Discard is set unless the attempt has failed for lack of them, so that its progress is valid.
+	Discard bool `json:"discard,omitempty"`
+}
+
+// Kind implements Command.
+func (*ReportUnlisted) Kind() string { return "report-unlisted" }
+
+func (c *ReportUnlisted) apply(t *tx) Result {
+	a, refused := t.attemptOf(c.Token, c.Node)
+	if a == nil {
+		return refused
+	}
+	e := t.experiment(a.Experiment)
+	s := t.view().Spec(e)
+	isMalformed := func(d Directory) bool { return !validTreePath(d.Path) }
+	switch {
+	case a.State != AttemptStarted:
+		return refuse(Conflict, message.New("state.attempt_ended", "attempt", a.Token))
+	case !s.ComparesReads(c.Node) || slices.ContainsFunc(c.Directories, isMalformed):
+		return refuse(Invalid, message.New("terminal.invalid"))
+	}
+	for _, d := range c.Directories {
+		t.addUnlisted(e.ID, d)
+	}
+	if a.Unlisted.IsZero() {
+		a.Unlisted = t.stored(message.New("terminal.unlisted", "path", c.Path, "node", t.nameOf(c.Node), "origin", t.nameOf(s.Terminal.Node)))
+	}
+	if c.Discard {
+		a.Rejected = a.Unlisted
+	}
+	t.preemptAttempt(a, c.Node, a.Unlisted)
+	return ok()
+}
+
+// addUnlisted gives an experiment the dataset that has a path, or else makes the path follow its batch.
+func (t *tx) addUnlisted(experiment uint64, found Directory) {
+	e := t.experiment(experiment)
+	b := *t.batches.get(e.Batch)
+	terminal := *b.Spec.Terminal
+	if d := t.view().Unrequested(e, found.Path); d != nil && d.Node == terminal.Node {
+		t.chooseDataset(e, DatasetChoice{Dataset: d.DatasetName, Replaces: d.Path})
+		t.storeExperiment(e)
+		return
+	}
+	isListed := slices.ContainsFunc(terminal.Directories, func(d Directory) bool { return subpath.Within(found.Path, d.Path) })
+	if isListed || len(terminal.Directories) >= MaxDirectories {
+		return
+	}
+	others := slices.DeleteFunc(slices.Clone(terminal.Directories), func(d Directory) bool { return subpath.Within(d.Path, found.Path) })
+	terminal.Directories = append(others, Directory{Path: found.Path, File: found.File})
+	b.Spec.Terminal = &terminal
+	b.Scan = Scan{Changed: t.index}
+	t.replaceInputs(&b)
+}
+
+// findsTooMuch reports whether an attempt is the last one that may be repeated for unlisted data.
+func (v View) findsTooMuch(a *Attempt) bool {
+	count := 0
+	for ; a != nil && !a.Unlisted.IsZero(); a = v.Attempt(a.Previous) {
+		count++
+	}
+	return count >= maxUnlisted
+}
