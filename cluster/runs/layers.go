@@ -37,6 +37,10 @@ const LayersFile = InputsFile + "-layers"
 // SourcesFile lists the shipped Python files that a run's programs have loaded, one on each line.
 const SourcesFile = InputsFile + "-sources"
 
+// ReadsFile lists the paths that a run's Python programs have used besides its inputs. See
+// cvlab_hooks/reads.py.
+const ReadsFile = InputsFile + "-reads"
+
 // MaxLayers limits the size of LayersFile. It suffices for millions of deletions.
 const MaxLayers = 256 << 20
 

@@ -101,7 +101,7 @@ func startStaged(rec Record, attr syscall.ProcAttr, group *cgroup.Group, ns *nam
 	}
 	ready := func() (err error) {
 		if rec.watchesWrites() {
-			if ns.writes, err = writes.Start(pid, rec.Mounts, rec.State); err != nil {
+			if ns.writes, err = writes.Start(pid, rec.Mounts, rec.State, rec.Env); err != nil {
 				log.Info("cannot watch the job's writes", "error", err)
 			} else if rec.Attempt > 1 {
 				ns.writes.Inherit()

@@ -1,6 +1,6 @@
-// Package writes finds the files that a job writes, in any language and without stopping it. It
-// puts fanotify marks on the mounts of the job's own namespace, so it hears of no other process.
-// That needs root.
+// Package writes finds the files that a job writes, and those that it reads besides its inputs, in any
+// language and without stopping it. It puts fanotify marks on the mounts of the job's own namespace,
+// so it hears of no other process. That needs root.
 package writes
 
 import (
@@ -25,6 +25,8 @@ import (
 	"github.com/deveronica/cvlab/fsm/lib/subpath"
 )
 
+const writeEvents = unix.FAN_MODIFY | unix.FAN_CLOSE_WRITE
+
 // Watcher keeps the places.Seen of a job up to date.
 type Watcher struct {
 	events    *os.File
@@ -32,13 +34,15 @@ type Watcher struct {
 	mounts    []mounts.Mount
 	namespace string
 	files     fileSet
+	reads     readSet
 	partial   atomic.Bool
 	stored    places.Seen
 }
 
 // Start watches the mount namespace of a process that has performed the mounts in list. state is
-// the real path of the attempt's state directory. The caller must call Run.
-func Start(pid int, list []mounts.Mount, state string) (*Watcher, error) {
+// the real path of the attempt's state directory. env is the job's environment. The caller must call
+// Run.
+func Start(pid int, list []mounts.Mount, state string, env []string) (*Watcher, error) {
 	visible, err := proc.Of(pid).Mounts()
 	if err != nil {
 		return nil, fmt.Errorf("list the job's mounts: %w", err)
@@ -49,12 +53,15 @@ func Start(pid int, list []mounts.Mount, state string) (*Watcher, error) {
 	}
 	w := &Watcher{
 		events: os.NewFile(uintptr(fd), "fanotify"), state: state, mounts: list,
-		namespace: proc.Of(pid).Link("ns/mnt"), files: newFileSet(filepath.Dir(state)),
+		namespace: proc.Of(pid).Link("ns/mnt"), files: newFileSet(filepath.Dir(state)), reads: newReadSet(env),
 	}
 	for _, point := range diskMounts(visible) {
 		// Only the first event tells of a file that stays open, and only the second of a mapped
 		// one.
-		const mask = unix.FAN_MODIFY | unix.FAN_CLOSE_WRITE
+		var mask uint64 = writeEvents
+		if w.reads.covers(point) {
+			mask |= unix.FAN_OPEN | unix.FAN_ONDIR
+		}
 		err := unix.FanotifyMark(fd, unix.FAN_MARK_ADD|unix.FAN_MARK_MOUNT, mask, unix.AT_FDCWD, proc.Of(pid).Path("root")+point)
 		if err != nil && !errors.Is(err, unix.ENOENT) { // or another mount hides it
 			w.Miss()
@@ -139,8 +146,12 @@ func (w *Watcher) drain(group uintptr) (found bool) {
 		}
 		for data := range slices.Chunk(buf[:n], unix.FAN_EVENT_METADATA_LEN) {
 			_, _ = binary.Decode(data, binary.NativeEndian, &event) // it has the right size
-			if path, exists := pathOf(int(event.Fd)); exists {
+			path, exists := pathOf(int(event.Fd))
+			if exists && event.Mask&writeEvents != 0 {
 				w.files.add(mounts.Outside(w.mounts, path), int(event.Fd))
+			}
+			if exists && event.Mask&unix.FAN_OPEN != 0 {
+				w.reads.add(path)
 			}
 			_ = unix.Close(int(event.Fd)) // it was not written to
 		}
@@ -154,7 +165,8 @@ func (w *Watcher) store(final bool) error {
 	seen := places.Seen{Paths: w.files.outside(), Partial: w.partial.Load(), Final: final}
 	seen.Writes = maps.Clone(w.files.writes)
 	seen.Cut = w.files.isCut
-	isSame := slices.Equal(seen.Paths, w.stored.Paths) && maps.Equal(seen.Writes, w.stored.Writes)
+	seen.Reads = w.reads.list
+	isSame := slices.Equal(seen.Paths, w.stored.Paths) && maps.Equal(seen.Writes, w.stored.Writes) && len(seen.Reads) == len(w.stored.Reads)
 	if isSame && !final && seen.Partial == w.stored.Partial {
 		return nil
 	}

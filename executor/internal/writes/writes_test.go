@@ -34,7 +34,7 @@ func watch(t testing.TB, script string) string {
 	in, inErr := c.StdinPipe()
 	out, outErr := c.StdoutPipe()
 	must(t, errors.Join(inErr, outErr, c.Start()))
-	w, err := Start(c.Process.Pid, nil, state)
+	w, err := Start(c.Process.Pid, nil, state, nil)
 	must(t, err)
 	w.Inherit()
 	conn, err := w.events.SyscallConn()

@@ -9,12 +9,14 @@ import (
 	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 )
 
-// Seen is what a supervisor has seen a job write outside its run directory and its layers.
+// Seen is what a supervisor has seen a job write and read outside its run directory and its layers.
 type Seen struct {
 	Paths []string `json:"paths"`
 	// Writes names single files, since Paths is a summary. Cut is set if it lacks some.
 	Writes map[string]Write `json:"writes,omitempty"`
 	Cut    bool             `json:"cut,omitempty"`
+	// Reads is empty unless the job has KnownVariable.
+	Reads []Access `json:"reads,omitempty"`
 	// Partial is set if some processes of the job could not be watched.
 	Partial bool `json:"partial"`
 	// Final is set once the job has ended.

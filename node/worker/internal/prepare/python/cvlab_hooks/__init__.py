@@ -5,9 +5,9 @@ adapt programs to a shared machine (see devices, links and ports). They start no
 network connections, and draw no random numbers. An error in a hook is printed once and is otherwise
 ignored.
 
-This module, devices, imports, links, stacks, process, and invocation with its imports load at
-startup, so they import only what Python has already loaded. The others load with the library that
-they patch.
+This module, devices, imports, links, reads, stacks, process, and invocation with its imports load
+at startup, so they import only what Python has already loaded. The others load with the library
+that they patch.
 """
 
 import os
@@ -19,8 +19,9 @@ if TYPE_CHECKING:
     from importlib.machinery import ModuleSpec
     from types import ModuleType
 
-# For each patched module: the module of this package and its function that receives it.
-PATCHES = {
+# For each patched module: the module of this package and its function that receives it. Further pairs
+# may follow.
+PATCHES: "dict[str, tuple[str, ...]]" = {
     "accelerate.commands.launch": ("launchers", "guide_accelerate"),
     "accelerate.commands.utils": ("launchers", "guide_accelerate_parser"),
     "argparse": ("options", "install"),
@@ -91,9 +92,9 @@ class Guard:
 
 
 def patch(name: str, module: "ModuleType") -> None:
-    file, function = PATCHES[name]
-    with Guard(f"adapt {name}"):
-        getattr(__import__(f"{__name__}.{file}", fromlist=[function]), function)(module)
+    for file, function in zip(PATCHES[name][::2], PATCHES[name][1::2]):
+        with Guard(f"adapt {name}"):
+            getattr(__import__(f"{__name__}.{file}", fromlist=[function]), function)(module)
 
 
 class Finder:
@@ -167,6 +168,10 @@ def install() -> None:
             PATCHES["fsspec.implementations.local"] = ("links", "adapt_fsspec")
     from . import process
 
+    if process.facts_path and os.environ.get("CVLAB_KNOWN_PATHS") and sys.version_info >= (3, 8):
+        with Guard("record what the program reads"):
+            import_cached("reads").install()
+            PATCHES["pathlib"] = (*PATCHES.get("pathlib", ()), "reads", "observe_pathlib")
     if process.facts_path:
         with Guard("record the start of the program"):
             import_cached("invocation").install()

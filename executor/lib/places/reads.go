@@ -1,0 +1,17 @@
+package places
+
+import "time"
+
+// KnownVariable asks for a record of what a job reads. It lists the directories to leave out, one on
+// each line.
+const KnownVariable = "CVLAB_KNOWN_PATHS"
+
+// Access is the first use of a path by a job.
+type Access struct {
+	Path string    `json:"path"`
+	At   time.Time `json:"at"`
+	// Absent is set if nothing was there.
+	Absent bool `json:"absent,omitempty"`
+	// Direct is set if the program's own code has used it, and not a library.
+	Direct bool `json:"direct,omitempty"`
+}

@@ -1,0 +1,115 @@
+"""List the paths that a program uses besides its inputs, in runs.ReadsFile. See node/internal/unlisted.
+
+A line has the time, whether the path is absent, whether the program's own code has used it, and the
+path. Processes read each other's lines, so that a loader's new workers repeat none.
+"""
+
+import genericpath
+import os
+import sys
+import time
+
+from . import process
+from .links import replace
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Any
+
+# As in executor/internal/writes.
+MAX_ENTRIES = 16
+MAX_PATHS = 20_000
+
+STANDARD = os.path.dirname(os.__file__) + "/", os.path.dirname(__file__) + "/", "<frozen "
+
+known = tuple(f"{path}/" for path in os.environ.get("CVLAB_KNOWN_PATHS", "").split("\n"))
+listing = process.beside_facts("-reads")
+offset = 0
+seen: "dict[str, bool]" = {"/": False}  # True for a listed path, and False for its ancestors
+entries: "dict[str, int]" = {}
+
+
+def admit(path: str) -> bool:
+    """Count a path as an entry of its directory, unless that or an ancestor has enough."""
+    if path in seen:
+        return True
+    directory, name = os.path.split(path)
+    if len(seen) >= MAX_PATHS or entries.get(directory, 0) >= MAX_ENTRIES or not admit(directory):
+        return False
+    seen[path] = False
+    if not name.startswith(".") and directory != "/":
+        entries[directory] = entries.get(directory, 0) + 1
+    return True
+
+
+def caller() -> str:
+    """Return the nearest source outside the standard library, or "" during the search for a module."""
+    frame: Any = sys._getframe()
+    while frame and frame.f_code.co_filename.startswith(STANDARD) and "-packages/" not in frame.f_code.co_filename:
+        if frame.f_code.co_filename.startswith("<frozen importlib"):
+            return ""
+        frame = frame.f_back
+    return frame.f_code.co_filename if frame else STANDARD[0] + "-packages/"
+
+
+def add(path: str, source: str) -> None:
+    global offset
+    fd = os.open(listing, os.O_RDWR | os.O_APPEND | os.O_CREAT, 0o644)
+    try:
+        start = offset
+        lines = os.pread(fd, max(0, os.fstat(fd).st_size - start), start).rpartition(b"\n")[0]
+        offset = start + len(lines)
+        for other in (line.split(" ", 3)[-1] for line in os.fsdecode(lines).split("\n")):
+            if other.startswith("/") and admit(other):
+                seen[other] = True
+        if not seen[path]:
+            seen[path] = True
+            is_absent, is_direct = not os.access(path, os.F_OK), "-packages/" not in source
+            os.write(fd, os.fsencode(f"{time.time_ns()} {is_absent:d} {is_direct:d} {path}\n"))
+    finally:
+        os.close(fd)
+
+
+def note(name: "Any", needs_direct: bool = False) -> None:
+    try:
+        path = "/" + os.path.abspath(os.fsdecode(name)).lstrip("/")
+        if seen.get(path) or f"{path}/".startswith(known) or "-packages/" in path or "\n" in path or path == listing:
+            return
+        source = caller() if admit(path) else ""
+        if source and not (needs_direct and "-packages/" in source):
+            add(path, source)
+    except Exception:  # the program's own call reports a bad name
+        pass
+
+
+def audit(event: str, arguments: "Any") -> None:
+    # An exiting interpreter sets the names of a module to None, but still calls this.
+    if event not in {"open", "os.listdir", "os.scandir"} or os is None or note is None:
+        return
+    if not isinstance(arguments[0], int) and (event != "open" or not arguments[2] & (os.O_WRONLY | os.O_CREAT)):
+        note(arguments[0] or ".")
+
+
+def observe(owner: "Any", name: str) -> None:
+    """Wrap a test for a path, since a program may silently do without what it does not find."""
+    plain = getattr(owner, name)
+
+    def test(*args: "Any", **kwargs: "Any") -> "Any":
+        found = plain(*args, **kwargs)
+        if args and note is not None:
+            note(args[0], needs_direct=found)
+        return found
+
+    replace(owner, name, test)
+
+
+def observe_pathlib(pathlib: "Any") -> None:
+    for name in "exists", "is_file", "is_dir":
+        observe(pathlib.Path, name)
+
+
+def install() -> None:
+    sys.addaudithook(audit)
+    for name in "exists", "isfile", "isdir":
+        observe(genericpath, name)
+        setattr(os.path, name, getattr(genericpath, name))
