@@ -51,7 +51,7 @@ func (n *Node) Run(ctx context.Context) error {
 		Renewals: renew, Fences: n.runner, At: n.o.At, DiskMeter: n.o.DiskMeter,
 		Cluster: n.member, Processes: n.runner, Records: n.runner, Found: n.found, Orders: orders, BootID: n.boot,
 		Results: n.charts.Final, ErrorTail: n.charts.ErrorTail, LogTail: n.charts.LogTail, GPULoad: n.gpuLoads.Of, KitFailed: n.kit.Retry, Logger: n.o.Logger.With("component", "worker"),
-		GPUFault: n.gpuFault, Crowding: n.crowding, Shortages: n.shortages, Meter: guard, Masks: n.gate.Masks,
+		GPUFault: n.gpuFault, Crowding: n.crowding, Shortages: n.shortages, Meter: guard, Masks: n.gate.Masks, Unlisted: n.inputs.API.Unlisted,
 		Jobs: worker.JobConfig{
 			Renumbered: func() bool { return n.monitor.Reading().Renumbered },
 			Secrets:    n.vault.Values, Earlier: runfiles.Inputs{Gate: n.gate}, Restorer: staged, Trees: n.inputs.Originals, Servers: n.inputs.Outages,

@@ -219,6 +219,10 @@ func (w *Worker) attend(ctx context.Context, token fsm.Token, t *task) {
 		w.followValidity(watch, token, t)
 		return nil
 	})
+	g.Go(func() error {
+		w.followReads(watch, token, t)
+		return nil
+	})
 	var exit executor.Exit
 	g.Go(func() error {
 		x, err := w.o.Processes.Wait(ctx, token.String())
@@ -266,6 +270,7 @@ func (w *Worker) finish(ctx context.Context, token fsm.Token, t *task, exit exec
 	how = w.orRefusal(ctx, token, exit, w.orReboot(token, t, exit, w.orBrokenKit(ctx, token, how, tail)))
 	how.Missing = w.missingPath(token, t, how, tail)
 	w.judgeValidity(ctx, token, t)
+	how = w.orUnlisted(ctx, token, t, how)
 	how = w.judgeRestart(ctx, token, t, exit, how)
 	how = how.WithRemarks(w.preparer.FinalRemarks(t.about.experiment, t.about.number), tail)
 	if w.preparer.KeepSaves(ctx, token, t.rights, how.Class); ctx.Err() != nil {

@@ -50,6 +50,7 @@ type task struct {
 	rights  *account.Account // the account of its processes; nil for the node's own
 	asked   asked            // set by pauser.follow
 	invalid bool             // judgeValidity has reported it
+	equal   []string         // the unlisted paths that the submitting machine has confirmed
 }
 
 // identity holds the facts about an attempt that a machine knows locally, without the replicated

@@ -30,6 +30,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/internal/shortage"
+	"github.com/deveronica/cvlab/node/internal/unlisted"
 	"github.com/deveronica/cvlab/node/worker/internal/checkpoint"
 	"github.com/deveronica/cvlab/node/worker/internal/outcome"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare"
@@ -114,6 +115,8 @@ type Options struct {
 	// Crowding names a foreign process that shared one of these GPUs with a run when it ended, or
 	// returns zero. It may be nil.
 	Crowding func(ctx context.Context, uuids []string, start, end time.Time) message.Message
+	// Unlisted compares what an attempt has read with the submitting machine. It may be nil.
+	Unlisted func(context.Context, unlisted.Check) (unlisted.Verdict, error)
 	// Shortages explains failures that a lack of memory or disk space caused. It may be nil.
 	Shortages *shortage.Log
 	// Meter measures the attempts. It may be nil.

@@ -52,10 +52,32 @@ type operation[Q, T any] struct {
 }
 
 func (op operation[Q, T]) call(ctx context.Context, m *machine, node string, q Q) (T, error) {
+	return slowOperation[Q, T](op).call(ctx, m, node, forwardTime, q)
+}
+
+// slowOperation is an operation that may take longer than a peer waits for the header of a response.
+type slowOperation[Q, T any] operation[Q, T]
+
+func (op slowOperation[Q, T]) mount(mux *http.ServeMux) {
+	mux.HandleFunc("POST "+op.path, func(w http.ResponseWriter, r *http.Request) {
+		var q Q
+		if !peer.ReadRequest(w, r, &q) || http.NewResponseController(w).Flush() != nil {
+			return
+		}
+		result, err := op.local(r.Context(), q)
+		response := reply[T]{Result: result}
+		if err != nil {
+			response.Refusal = api.NewError(http.StatusServiceUnavailable, plain(err))
+		}
+		peer.Respond(w, response)
+	})
+}
+
+func (op slowOperation[Q, T]) call(ctx context.Context, m *machine, node string, limit time.Duration, q Q) (T, error) {
 	if node == m.self {
 		return op.local(ctx, q)
 	}
-	ctx, cancel := context.WithTimeout(ctx, forwardTime)
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	var r reply[T]
 	if err := m.opts.Peers.PostJSON(ctx, node, op.path, q, &r); err != nil || r.Refusal == nil {
@@ -129,6 +151,10 @@ func (a *API) Mount(mux *http.ServeMux) {
 	a.usableOp().mount(mux)
 	a.differsOp().mount(mux)
 	a.hasOp().mount(mux)
+	a.chooseOp().mount(mux)
+	a.widenOp().mount(mux)
+	a.digestOp().mount(mux)
+	a.refreshOp().mount(mux)
 	a.originals.outages.silentOp().mount(mux)
 }
 

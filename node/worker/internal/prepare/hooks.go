@@ -42,6 +42,7 @@ func (p *Preparer) hooks(resumer *resume.Hook) []hook.Hook {
 		p.shells,
 		&outputs.Hook{Node: p.Node, Predecessors: predecessors},
 		pathHook{p.Node},
+		readsHook{p},
 		p.containers,
 	}
 }

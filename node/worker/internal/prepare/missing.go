@@ -18,6 +18,7 @@ import (
 // have, or "". A relative path counts if a link leads it out of the run directory.
 func (p *Preparer) Missing(a *fsm.Attempt, s *fsm.Spec, user *account.Account, paths []string) (missing string) {
 	start := filepath.Join(p.Dirs.RunDir(a.Experiment, a.Number), p.code.StartOf(s))
+	home := p.recordOf(a.Experiment, a.Number).Home // it may be a substitute
 	isMissing := func(name string) bool {
 		isRelative := !filepath.IsAbs(name)
 		if missing = filepath.Clean(name); isRelative {
@@ -31,7 +32,8 @@ func (p *Preparer) Missing(a *fsm.Attempt, s *fsm.Spec, user *account.Account, p
 		}
 		isProvided := slices.ContainsFunc(s.Inputs, func(in fsm.Input) bool { return subpath.Within(missing, in.Path) })
 		_, err := os.Stat(missing)
-		return errors.Is(err, fs.ErrNotExist) && !isProvided && !subpath.Within(missing, filepath.Dir(p.Dirs.RealRuns()))
+		isOfNode := subpath.Within(missing, filepath.Dir(p.Dirs.RealRuns())) && (home == "" || !subpath.Within(missing, home))
+		return errors.Is(err, fs.ErrNotExist) && !isProvided && !isOfNode
 	}
 	found := false
 	if len(paths) == 0 || user.Do(func() { found = slices.ContainsFunc(paths, isMissing) }) != nil || !found {

@@ -94,7 +94,8 @@ func (v *provision) seenAt(name string) string {
 
 // useInPlace prepares the directories themselves, for a run that has no copies of them.
 func (v *provision) useInPlace() error {
-	if len(v.o.Spec.Directories()) == 0 {
+	// Elsewhere, a sibling has found them since this attempt was assigned.
+	if len(v.o.Spec.Directories()) == 0 || v.o.Spec.Terminal.Node != v.h.Replica.ID() {
 		return nil
 	}
 	return v.o.Job.Account.Try(func() error {

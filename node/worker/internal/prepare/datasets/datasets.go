@@ -98,6 +98,9 @@ func CheckLocalData(o hook.Request) error {
 func (h *Hook) Prestart(ctx context.Context, o hook.Request) (hook.Result, error) {
 	v := &provision{h: h, o: o}
 	err := v.provide(ctx)
+	if err == nil && o.Spec.ComparesReads(h.Replica.ID()) {
+		err = o.Job.Account.Try(v.repeatInHome)
+	}
 	return v.Result, err
 }
 

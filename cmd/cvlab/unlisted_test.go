@@ -1,0 +1,180 @@
+//go:build full
+
+package main
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/deveronica/cvlab/executor/testlib/needs"
+)
+
+// computedPaths are programs whose paths no search of the sources finds. The submitter's home has
+// their data with the content "new", and that of m2 has less of it with "old".
+var computedPaths = []struct{ name, files, code string }{
+	// amdegroot/ssd.pytorch joins its root to a variable.
+	{"listing", "voc/a/1.jpg voc/b/2.jpg", `show(*sorted(glob.glob(os.path.join(home, "voc", "*", "*"))))`},
+	{"hidden", ".keras/datasets/cats/1.jpg .keras/datasets/cats/2.jpg", `show(*sorted(Path(home, ".keras", "datasets", "cats").rglob("*.jpg")))`},
+	// The lists of pjreddie/darknet have absolute paths.
+	{"list", "set/list.txt set/images/1.jpg set/images/2.jpg", `show(f"{home}/set/list.txt", *(f"{home}/set/images/{i}.jpg" for i in (1, 2)))`},
+	{"optional", "nets/vgg.pth nets/resnet.pth", `show(*filter(Path.is_file, [Path(home, "nets", "resnet.pth")]))`},
+	{"split", "splits/other.txt splits/val.txt", `split = Path(home, "splits", "val.txt")
+if not split.exists():
+    split.parent.mkdir(exist_ok=True)
+    split.write_text("random")
+show(split)`},
+	{"checkpoint", "runs/a/best.pt", `show(home + "/runs/a/best.pt")`},
+}
+
+const showFiles = `import glob, os, sys
+from pathlib import Path
+home = os.environ["HOME"]
+def show(*paths):
+    print("read", [open(path).read().strip() for path in paths])
+`
+
+func TestDataAtComputedPathsFollows(t *testing.T) {
+	needs.Slow(t)
+	t.Parallel()
+	needs.Program(t, systemPython, "python3")
+	for name, o := range map[string]diskOptions{"root": {}, "ordinary": {ordinary: true}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			l := computedLab{viewLab: newViewLab(t, o)}
+			l.sh("chown " + l.owner + " ~")
+			l.write(`print("read", home)`)
+			home, _ := l.submit("--device m2")
+			l.homes = [2]string{l.local, strings.TrimPrefix(home, "read ")}
+			for _, c := range computedPaths {
+				l.put(0, "new", c.files)
+				l.put(1, "old", strings.Fields(c.files)[0])
+				l.write(c.code)
+				want := l.lastRead(l.sh(systemPython + " job.py"))
+				for _, machine := range []string{"m2", "m3"} {
+					if got, _ := l.submit("--device " + machine); got != want {
+						t.Errorf("%s on %s: got %s, want %s", c.name, machine, got, want)
+					}
+				}
+			}
+			l.startsOnlyOnce()
+			l.returnsItsCache()
+			l.keepsProgress()
+			l.forgetsWhatItMadeOfStaleData()
+			if !o.ordinary {
+				l.put(0, "new", "sheets/1.csv")
+				l.put(1, "old", "sheets/1.csv")
+				l.write(`os.system("echo read $(cd; cat shee''ts/1.csv)")`)
+				l.expect("--device m2", "read new", 2)
+			}
+		})
+	}
+}
+
+type computedLab struct {
+	viewLab
+	// homes are those of the terminal and of the runs on m2, where the owner may have no account.
+	homes [2]string
+}
+
+// put writes files into a machine's home.
+func (l computedLab) put(machine int, content, files string) {
+	l.t.Helper()
+	script := fmt.Sprintf("cd %s; for f in %s; do mkdir -p $(dirname $f); echo %s >$f; chown -R %s ${f%%%%/*}; done", l.homes[machine], files, content, l.owner)
+	l.mustOn(l.machines[machine], script)
+}
+
+func (l computedLab) write(code string) {
+	l.t.Helper()
+	l.sh("cat >job.py <<'P'\n" + showFiles + code + "\nP")
+}
+
+func (l computedLab) lastRead(out string) string {
+	l.t.Helper()
+	lines := regexp.MustCompile(`(?m)^read .*`).FindAllString(out, -1)
+	if len(lines) == 0 {
+		l.t.Fatalf("nothing was read:\n%s", out)
+	}
+	return lines[len(lines)-1]
+}
+
+func (l computedLab) submit(flags string) (read string, id uint64) {
+	l.t.Helper()
+	out := l.sh("run --no-snapshot -f " + flags + " -- " + systemPython + " job.py")
+	return l.lastRead(out), l.first(out)
+}
+
+func (l computedLab) expect(flags, want string, attempts int) uint64 {
+	l.t.Helper()
+	got, id := l.submit(flags)
+	if got != want {
+		l.t.Errorf("%s: got %s, want %s", flags, got, want)
+	}
+	l.sh("cvlab show --json "+word(id), fmt.Sprintf(`"attempt": %d,`, attempts))
+	return id
+}
+
+// startsOnlyOnce has the paths that are no reason for another attempt.
+func (l computedLab) startsOnlyOnce() {
+	l.put(0, "same", "equal/1.jpg")
+	l.put(1, "same", "equal/1.jpg")
+	l.put(1, "own", "only/1.jpg")
+	l.put(0, "new", "trained/last.pt results/1.txt keys/.netrc")
+	l.write(`show(home + "/equal/1.jpg", home + "/only/1.jpg", *glob.glob(home + "/trained/*"), *glob.glob(home + "/results/*"),
+    *filter(os.path.exists, [home + "/trained/last.pt", home + "/keys/.netrc"]))`)
+	l.expect("--device m2", "read ['same', 'own']", 1)
+
+	l.write(computedPaths[0].code)
+	l.expect("--device m2 --local-data none", "read ['old']", 1)
+	id := l.expect("--device m2", "read ['new', 'new']", 2)
+	l.sh("cvlab show "+word(id), l.local+"/voc", "m2 lacks what m1 has")
+	l.sh("cvlab show --json "+word(l.first(l.sh("cvlab rerun -f --device m3 "+word(id)))), `"attempt": 1,`)
+
+	// A dataset's owner gets her edits, and its original gets no writes.
+	l.sh("cvlab dataset add voc ~/voc")
+	l.put(0, "edited", "voc/a/1.jpg")
+	l.write(computedPaths[0].code + "\nopen(home + '/voc/index', 'w')")
+	l.expect("--device m3", "read ['edited', 'new']", 2)
+	l.sh("test ! -e ~/voc/index")
+}
+
+// returnsItsCache does not reuse a cache that she cannot see.
+func (l computedLab) returnsItsCache() {
+	for machine := range 2 {
+		l.put(machine, "", ".cache/other")
+	}
+	for n := range 3 {
+		l.write(fmt.Sprintf(`cache = Path(home, ".cache", "features", "x.npy")
+if not cache.exists():
+    cache.parent.mkdir(exist_ok=True)
+    cache.write_text("%d")
+show(cache)`, n))
+		l.expect("--device m2", fmt.Sprintf("read ['%d']", min(n, 1)), min(n+1, 2))
+	}
+	l.sh("cat ~/.cache/features/x.npy", "1")
+}
+
+// keepsProgress continues a run that has failed for lack of its test set.
+func (l computedLab) keepsProgress() {
+	l.put(0, "new", "tests/1.txt")
+	l.write(`if not os.path.exists("last.pt"):
+    Path("last.pt").write_text(os.environ["CVLAB_ATTEMPT"])
+show("last.pt", home + "/tests/1.txt")`)
+	l.expect("--device m3", "read ['1', 'new']", 2)
+}
+
+func (l computedLab) forgetsWhatItMadeOfStaleData() {
+	l.put(0, "new", "texts/1.txt")
+	l.put(1, "old", "texts/1.txt")
+	for _, made := range []string{`Path("data", "x.npy")`, `Path(home, "derived", "x.npy")`, `Path("last.pt")`, `Path(home, "exp", "last.pt")`, `Path(home, "x.npy")`} {
+		l.write(`made = ` + made + `
+if not made.exists():
+    made.parent.mkdir(exist_ok=True)
+    made.write_text(Path(home, "texts", "1.txt").read_text())
+show(made)`)
+		if got, _ := l.submit("--device m2"); got != "read ['new']" {
+			l.t.Errorf("%s: got %s, want what it makes of the new data", made, got)
+		}
+	}
+}

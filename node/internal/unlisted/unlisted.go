@@ -1,0 +1,190 @@
+// Package unlisted finds the data that a run uses although its submission has not listed it, as at a
+// path that the program computes. The run's machine selects from the record of its reads, the
+// submitting machine chooses what would follow, and both compute its digest. See
+// ui/docs/dev/inputs.md.
+//
+// The functions access the disk, and must be called with the user's permissions.
+package unlisted
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/executor/lib/localdata"
+	"github.com/deveronica/cvlab/executor/lib/places"
+	"github.com/deveronica/cvlab/executor/lib/proc"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/codepath"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
+)
+
+// earlyTime is how long an attempt has so little progress that it may be repeated on a doubt.
+const earlyTime = time.Minute
+
+// Check describes an attempt on the machine that runs it.
+type Check struct {
+	Attempt *fsm.Attempt
+	Reads   []places.Access
+	// Known are the directories that need no comparison, and Equal those that have passed it.
+	Known, Equal []string
+	// Home is its home directory, which stands for OriginHome, that of the terminal.
+	Home, OriginHome string
+	// Began is its start, and Since the submission. Runs have written what is newer.
+	Began, Since time.Time
+	// Failed is set if it has ended with an error.
+	Failed bool
+	// Writer returns the earlier attempt of the same command that wrote a file at a time, or nil.
+	Writer func(path string, written time.Time) *fsm.Attempt
+}
+
+// Verdict is the result of a Check.
+type Verdict struct {
+	// Differs is a path at which the attempt has not found what the terminal would have, or "". The
+	// next one needs Follow.
+	Differs string
+	Follow  []fsm.Directory
+	// IsTainted is set if it has found other content there, rather than nothing.
+	IsTainted bool
+	Equal     []string
+	// Unverified is a file that it has read, if the comparison has failed.
+	Unverified string
+}
+
+// Use is a path that may be data of a run.
+type Use struct {
+	// Path is as on the submitting machine, and Moved is set if the run has it in another home.
+	Path  string `json:"path"`
+	Moved bool   `json:"moved,omitempty"`
+	// Absent is as in places.Access, and Needed is set if the run may have failed because of that.
+	Absent bool `json:"absent,omitempty"`
+	Needed bool `json:"needed,omitempty"`
+	// Created is set if the run has then written the file itself, and Leftover if an earlier run has.
+	Created  bool `json:"created,omitempty"`
+	Leftover bool `json:"leftover,omitempty"`
+	// Tainted is set for the Leftover of an attempt that has read the wrong data.
+	Tainted bool `json:"tainted,omitempty"`
+	// Dir is set for a directory of the run's machine.
+	Dir bool `json:"dir,omitempty"`
+	// Age is how long the attempt had run.
+	Age time.Duration `json:"age"`
+}
+
+// Select returns the reads of an attempt that may be data.
+func (c Check) Select() (uses []Use) {
+	mounts, _ := proc.Self.Mounts() // without them, nothing is known to be shared
+	for _, r := range c.Reads {
+		use := Use{Path: r.Path, Absent: r.Absent, Age: r.At.Sub(c.Began)}
+		if rest, ok := subpath.Rel(r.Path, c.Home); ok && c.Home != c.OriginHome && !subpath.Within(r.Path, c.OriginHome) {
+			use.Path = filepath.Join(c.OriginHome, rest)
+			use.Moved = true
+		}
+		if !filepath.IsAbs(r.Path) || isIn(use.Path, c.Known) || !c.mayBeData(use.Path, r.Direct) || localdata.ServerOf(mounts, r.Path) != "" {
+			continue
+		}
+		real, err := filepath.EvalSymlinks(r.Path)
+		leadsToKnown := err == nil && isIn(real, c.Known) && !subpath.Within(real, c.Home)
+		if leadsToKnown || isSoftware(r.Path) {
+			continue
+		}
+		switch made, isDir, exists := madeAt(r.Path); {
+		case r.Absent && !exists:
+			use.Needed = c.Failed
+		case r.Absent && r.Direct && !isDir && use.Age < earlyTime:
+			use.Created = true
+		case r.Absent || !exists:
+			continue
+		case made.Before(c.Since):
+			use.Dir = isDir
+			use.Leftover = !isDir && c.Writer(r.Path, made) != nil
+		case !isDir && c.isByDiscarded(r.Path, made):
+			use.Leftover = true
+			use.Tainted = true
+		default:
+			continue
+		}
+		uses = append(uses, use)
+	}
+	// A program also lists the directories into which it writes.
+	all := slices.Clone(uses)
+	return slices.DeleteFunc(uses, func(u Use) bool {
+		isReadBelow := func(o Use) bool { return !o.Dir && subpath.Within(o.Path, u.Path) }
+		return u.Dir && u.Age >= earlyTime && !slices.ContainsFunc(all, isReadBelow)
+	})
+}
+
+func (c Check) isByDiscarded(path string, written time.Time) bool {
+	writer := c.Writer(path, written)
+	return writer != nil && writer.Discarded()
+}
+
+// SetAside renames a tainted file that no copy can hide, unless it is older than its writer. It
+// reports whether it has.
+func (c Check) SetAside(u Use) bool {
+	path := c.Local(u.Path, u)
+	var st unix.Statx_t
+	if unix.Statx(unix.AT_FDCWD, path, 0, unix.STATX_BTIME, &st) != nil || !c.isByDiscarded(path, time.Unix(st.Btime.Sec, int64(st.Btime.Nsec))) {
+		return false
+	}
+	aside := fmt.Sprintf("%s.discarded-%d-%d", path, c.Attempt.Experiment, c.Attempt.Number)
+	return os.Rename(path, aside) == nil
+}
+
+// Local returns where the run has used a path of the submitting machine, given a use in it.
+func (c Check) Local(path string, u Use) string {
+	if rest, ok := subpath.Rel(path, c.OriginHome); ok && u.Moved {
+		return filepath.Join(c.Home, rest)
+	}
+	return path
+}
+
+func isIn(path string, dirs []string) bool {
+	return slices.ContainsFunc(dirs, func(dir string) bool { return subpath.Within(path, dir) })
+}
+
+// mayBeData leaves out code, and what libraries keep in hidden, temporary and system directories
+// without calling it data.
+func (c Check) mayBeData(path string, isDirect bool) bool {
+	if places.IsHousekeeping(path) || places.IsCode(path) || localdata.IsVolatile(path) {
+		return false
+	}
+	rest, isInHome := subpath.Rel(path, c.OriginHome)
+	if !isInHome {
+		rest = path
+	}
+	rest = "/" + strings.TrimPrefix(rest, "/")
+	isOfLibraries := strings.Contains(rest, "/.") || (!isInHome && isIn(rest, []string{"/tmp", "/var", "/opt", "/snap", "/nix", "/dev/shm"}))
+	isCalledData := slices.ContainsFunc(strings.Split(rest, "/"), codepath.IsDataName) && !isIn(rest, []string{"/.cache", "/.local"})
+	return isDirect || !isOfLibraries || isCalledData
+}
+
+// isSoftware is like localdata.IsSoftware, but also recognizes other installations, such as CUDA's.
+func isSoftware(path string) bool {
+	for dir := path; dir != "/"; dir = filepath.Dir(dir) {
+		if slices.Contains([]string{"bin", "include", "lib", "lib64", "share"}, filepath.Base(dir)) {
+			if _, err := os.Stat(filepath.Join(dir, "../bin")); err == nil {
+				return true
+			}
+		}
+	}
+	return localdata.IsSoftware(path)
+}
+
+// madeAt returns when a file got its content, or a directory was created. Unlike a modification time,
+// no program can set that.
+func madeAt(path string) (made time.Time, isDir, exists bool) {
+	var st unix.Statx_t
+	if unix.Statx(unix.AT_FDCWD, path, 0, unix.STATX_BASIC_STATS|unix.STATX_BTIME, &st) != nil {
+		return made, false, false
+	}
+	at := st.Ctime
+	if isDir = st.Mode&unix.S_IFMT == unix.S_IFDIR; isDir {
+		at = st.Btime // 0 if the file system has none
+	}
+	return time.Unix(at.Sec, int64(at.Nsec)), isDir, true
+}

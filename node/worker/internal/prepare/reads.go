@@ -1,0 +1,92 @@
+package prepare
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
+	"github.com/deveronica/cvlab/executor/lib/places"
+	"github.com/deveronica/cvlab/executor/lib/workdir"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
+	"github.com/deveronica/cvlab/node/internal/unlisted"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
+)
+
+// maxReadsFile exceeds what the limits of cvlab_hooks/reads.py allow.
+const maxReadsFile = 16 << 20
+
+// readsHook asks the supervisor and the Python hooks to record what a run reads besides its inputs.
+type readsHook struct{ *Preparer }
+
+// Name implements hook.Hook.
+func (readsHook) Name() string { return "reads" }
+
+// Prestart implements hook.Prestarter.
+func (h readsHook) Prestart(_ context.Context, o hook.Request) (res hook.Result, _ error) {
+	if !o.Spec.ComparesReads(h.Replica.ID()) {
+		return res, nil
+	}
+	known := h.knownPaths(&o.Spec)
+	for _, dir := range known { // see datasets.repeatInHome
+		if rest, ok := subpath.Rel(dir, o.Spec.Terminal.Home); ok && o.Spec.Terminal.Home != "" {
+			known = append(known, filepath.Join(hook.EnvMap(o.Job.Env)["HOME"], rest))
+		}
+	}
+	res.Set(places.KnownVariable, strings.Join(slices.Compact(slices.Sorted(slices.Values(known))), "\n"))
+	return res, nil
+}
+
+// knownPaths returns the directories in which a run may read whatever this machine gives it.
+func (p *Preparer) knownPaths(s *fsm.Spec) []string {
+	known := []string{"/dev/pts", "/etc", "/proc", "/sys", "/usr", p.Dirs.Runs(), p.Dirs.RealRuns(), p.Dirs.DataDir()}
+	known = append(known, s.LocalData...)
+	for _, in := range s.Inputs {
+		known = append(known, in.Path)
+	}
+	if s.UsesMachineKit() {
+		known = append(known, p.cfg.Kit.Dir)
+	}
+	for _, variables := range []map[string]string{s.Exported, s.Env} {
+		for name, value := range variables {
+			isOfLibrary := strings.Contains(name, "CACHE") || strings.HasSuffix(name, "_HOME")
+			if isOfLibrary && !slices.Contains(s.Terminal.Variables, name) {
+				known = append(known, filepath.Clean(value))
+			}
+		}
+	}
+	return slices.DeleteFunc(known, func(dir string) bool { return !filepath.IsAbs(dir) || dir == "/" })
+}
+
+// Reads returns what is recorded of an attempt's reads, in the order of their times.
+func (p *Preparer) Reads(a *fsm.Attempt, s *fsm.Spec, user *account.Account) unlisted.Check {
+	dir := p.Dirs.RunDir(a.Experiment, a.Number)
+	record := p.recordOf(a.Experiment, a.Number)
+	c := unlisted.Check{Attempt: a, Home: record.Home, OriginHome: cmp.Or(s.Terminal.Home, record.Home), Began: cmp.Or(record.Made, a.StartedAt)}
+	c.Known = append(p.knownPaths(s), filepath.Dir(p.Dirs.Runs()), filepath.Dir(p.Dirs.RealRuns()))
+	var text []byte
+	_ = user.Try(func() (err error) { // only Python programs write it
+		text, err = fsutil.ReadHead(filepath.Join(dir, runs.ReadsFile), syscall.O_NOFOLLOW|syscall.O_NONBLOCK, maxReadsFile)
+		return err
+	})
+	for line := range strings.Lines(string(text)) {
+		var at int64
+		var r places.Access
+		if _, err := fmt.Sscan(line, &at, &r.Absent, &r.Direct); err == nil && strings.Contains(line, " /") && strings.HasSuffix(line, "\n") {
+			r.At = time.Unix(0, at)
+			r.Path = filepath.Clean(line[strings.Index(line, "/") : len(line)-1])
+			c.Reads = append(c.Reads, r)
+		}
+	}
+	c.Reads = append(c.Reads, places.ReadSeen(workdir.State(dir)).Reads...)
+	slices.SortStableFunc(c.Reads, func(a, b places.Access) int { return a.At.Compare(b.At) })
+	return c
+}

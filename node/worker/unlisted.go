@@ -1,0 +1,139 @@
+package worker
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/deveronica/cvlab/cluster/runs/saves"
+	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/lib/places"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node/internal/unlisted"
+	"github.com/deveronica/cvlab/node/worker/internal/outcome"
+)
+
+// followReads stops an attempt that uses other data than its terminal would have. It judges a read
+// one round later, so that a program which fails for lack of a file can end with its progress.
+func (w *Worker) followReads(ctx context.Context, token fsm.Token, t *task) {
+	const shortest, longest = 2 * time.Second, time.Minute
+	judged := 0
+	for pause := shortest; backoff.Sleep(ctx, pause) == nil; pause = max(shortest, min(time.Since(t.about.created)/10, longest)) {
+		c, isWanted := w.readsOf(token, t)
+		if !isWanted {
+			return
+		}
+		c.Reads = slices.DeleteFunc(c.Reads, func(r places.Access) bool { return time.Since(r.At) < pause })
+		if len(c.Reads) == judged {
+			continue
+		}
+		verdict, err := w.judgeReads(ctx, t, c)
+		if err == nil && verdict.Differs != "" {
+			return
+		} else if err == nil {
+			judged = len(c.Reads)
+		}
+	}
+}
+
+// orUnlisted judges the reads of an attempt that has ended.
+func (w *Worker) orUnlisted(ctx context.Context, token fsm.Token, t *task, o outcome.Outcome) outcome.Outcome {
+	c, isWanted := w.readsOf(token, t)
+	if !isWanted || o.Class == fsm.ClassCancelled || !c.Attempt.Rejected.IsZero() {
+		return o
+	}
+	c.Failed = o.Class == fsm.ClassUserError
+	if o.Missing != "" {
+		c.Reads = append(c.Reads, places.Access{Path: o.Missing, At: time.Now(), Absent: true, Direct: true})
+	}
+	verdict, _ := w.judgeReads(ctx, t, c) // it is logged
+	a, s := w.replica.SpecOf(token)
+	switch {
+	case a == nil:
+	case !a.Unlisted.IsZero():
+		return outcome.Outcome{Class: fsm.ClassPreempted, Code: o.Code, Ran: o.Ran, Usage: o.Usage, Message: a.Unlisted}
+	case verdict.Unverified != "" && o.Class == fsm.ClassCompleted:
+		origin := s.Terminal.Node
+		if n := w.replica.View().Node(origin); n != nil {
+			origin = n.Name
+		}
+		o.Message = fsm.NewWarning(message.New("terminal.unlisted_unverified", "path", verdict.Unverified, "node", w.preparer.NodeName, "origin", origin))
+	}
+	return o
+}
+
+// judgeReads compares an attempt's reads with the submitting machine, and commits a difference.
+func (w *Worker) judgeReads(ctx context.Context, t *task, c unlisted.Check) (unlisted.Verdict, error) {
+	token := c.Attempt.Token
+	verdict, err := w.o.Unlisted(ctx, c)
+	t.equal = append(t.equal, verdict.Equal...)
+	if err != nil && ctx.Err() == nil {
+		w.logger.InfoContext(ctx, "could not compare the reads of an attempt", "token", token.String(), "error", err)
+	}
+	if verdict.Differs == "" {
+		return verdict, err
+	}
+	report := &fsm.ReportUnlisted{Token: token, Node: w.replica.ID(), Path: verdict.Differs, Directories: verdict.Follow, Discard: !c.Failed || verdict.IsTainted}
+	r, err := w.replica.Propose(ctx, report)
+	if err == nil {
+		w.replica.CatchUp(ctx, r.Index)
+	}
+	return verdict, err
+}
+
+// readsOf returns the check of an attempt's reads, if it needs one.
+func (w *Worker) readsOf(token fsm.Token, t *task) (c unlisted.Check, isWanted bool) {
+	a, s := w.replica.SpecOf(token)
+	if a == nil || !a.Open() || w.o.Unlisted == nil || !s.ComparesReads(w.replica.ID()) {
+		return c, false
+	}
+	v := w.replica.View()
+	c = w.preparer.Reads(a, s, t.rights)
+	c.Equal = t.equal
+	e := v.Experiment(a.Experiment)
+	c.Since = e.CreatedAt
+	writers := v.Predecessors(s)
+	if continued := v.Attempt(s.Continues); continued != nil {
+		writers = append(writers, v.Experiment(continued.Experiment))
+	}
+	for _, other := range writers {
+		if other.CreatedAt.Before(c.Since) {
+			c.Since = other.CreatedAt
+		}
+	}
+	earlier := sync.OnceValue(func() []*fsm.Attempt { return attemptsLike(v, e, w.replica.ID()) })
+	c.Writer = func(path string, written time.Time) *fsm.Attempt {
+		for _, old := range earlier() {
+			left := v.LeftOn(old, w.replica.ID())
+			wasRunning := written.After(old.StartedAt.Add(-time.Second)) && written.Before(old.EndedAt.Add(time.Second))
+			hasLeft := slices.ContainsFunc(slices.Concat(left.Paths, left.Guessed), func(dir string) bool { return subpath.Within(path, dir) })
+			if wasRunning && hasLeft && written.Before(c.Began) && !s.Terminal.Borrowed {
+				return old
+			}
+		}
+		return nil
+	}
+	return c, true
+}
+
+// attemptsLike returns the attempts on a machine that have left files there, and have run the command
+// of e for its user, apart from numbers such as seeds.
+func attemptsLike(v fsm.View, e *fsm.Experiment, node string) (found []*fsm.Attempt) {
+	commandOf := func(e *fsm.Experiment) string {
+		s := v.Spec(e)
+		return saves.Pattern(s.Shell + strings.Join(s.Command, " "))
+	}
+	command := commandOf(e)
+	for other := range v.Newest() {
+		for a := v.Attempt(other.Token); a != nil && other.User == e.User; a = v.Attempt(a.Previous) {
+			if a.Node == node && len(a.Left) > 0 && commandOf(other) == command {
+				found = append(found, a)
+			}
+		}
+	}
+	return found
+}
