@@ -8,6 +8,7 @@ import (
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
 	"github.com/deveronica/cvlab/executor/lib/localdata"
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/fsm/spec/pathref"
 )
 
@@ -62,7 +63,8 @@ func (f *finder) outsideDirectories() {
 				continue
 			}
 			r := f.program.roleOf(local, true, f.program.usesOf(local))
-			mayBeData := r != output && isCalledData(m) && !isOutputName(filepath.Base(local))
+			isUnobserved := cmdline.LanguageOf(s.Name) != "" // nothing would record that it is absent
+			mayBeData := r != output && (isCalledData(m) || isUnobserved) && !isOutputName(filepath.Base(local))
 			if (r == input || mayBeData) && !localdata.IsSoftware(local) && localdata.Holds(local) {
 				f.mention(m, true)
 			}
