@@ -46,6 +46,9 @@ func (c Check) Question(user string, s *fsm.Spec, uses []Use) Question {
 			q.Fixed = append(q.Fixed, in.Path)
 		}
 	}
+	for _, own := range s.OwnData() { // a run links the entries of these themselves
+		q.Fixed = append(q.Fixed, filepath.Dir(own.Path))
+	}
 	for _, d := range s.Directories() {
 		q.Copied = append(q.Copied, d.Path)
 		if len(d.Except)+len(d.Links) > 0 {
