@@ -42,15 +42,6 @@ func tlsDial(t *testing.T, n *node, change func(*tls.Config)) (*tls.Conn, error)
 	return c, c.HandshakeContext(ctx)
 }
 
-func mustTLSDial(t *testing.T, n *node) *tls.Conn {
-	t.Helper()
-	c, err := tlsDial(t, n, func(*tls.Config) {})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return c
-}
-
 func TestJunkOnThePortIsClosed(t *testing.T) {
 	random := make([]byte, 64<<10)
 	rand.Read(random)
@@ -89,7 +80,12 @@ func TestJunkOnThePortIsClosed(t *testing.T) {
 	}
 	for name, bytes := range hello {
 		t.Run(name, func(t *testing.T) {
-			c := mustTLSDial(t, b)
+			var c *tls.Conn
+			await(t, "a handshake within the limit, which a busy machine can miss", func() bool {
+				var err error
+				c, err = tlsDial(t, b, func(*tls.Config) {})
+				return err == nil
+			})
 			c.Write(bytes)
 			ended(t, c)
 		})

@@ -181,7 +181,8 @@ func TestPauseKeepsWhatWasNotHandedOn(t *testing.T) {
 		head -c 2M /dev/zero > init.pt
 		mkdir __pycache__; cp init.pt __pycache__/model.pt
 		await save
-		while [ -d "$GATES" ]; do echo 6 > last.pt; sleep 1.5; done`, resumable)
+		# A stop during a save would keep all files, so the saves are far apart.
+		while [ -d "$GATES" ]; do echo 6 > last.pt; sleep 15; done`, resumable)
 	short := l.askForPause(long)
 	l.open(long, "save")
 	l.WaitStatus(short, fsm.Completed)
