@@ -28,7 +28,8 @@ type ReportUnlisted struct {
 	// Path is one at which the machines differ.
 	Path        string      `json:"path"`
 	Directories []Directory `json:"directories,omitempty"`
-	// Discard is set unless the attempt has failed for lack of them, so that its progress is valid.
+	// Discard is set if the attempt's progress is invalid. It stays valid if the attempt has only
+	// failed for lack of the data.
 	Discard bool `json:"discard,omitempty"`
 }
 
@@ -62,7 +63,8 @@ func (c *ReportUnlisted) apply(t *tx) Result {
 	return ok()
 }
 
-// addUnlisted gives an experiment the dataset that has a path, or else makes the path follow its batch.
+// addUnlisted adds a directory to an experiment's batch. If it is in a registered dataset, the
+// experiment gets that dataset instead.
 func (t *tx) addUnlisted(experiment uint64, found Directory) {
 	e := t.experiment(experiment)
 	b := *t.batches.get(e.Batch)
@@ -83,7 +85,7 @@ func (t *tx) addUnlisted(experiment uint64, found Directory) {
 	t.replaceInputs(&b)
 }
 
-// findsTooMuch reports whether an attempt is the last one that may be repeated for unlisted data.
+// findsTooMuch reports whether maxUnlisted attempts in a row, ending with a, have found further data.
 func (v View) findsTooMuch(a *Attempt) bool {
 	count := 0
 	for ; a != nil && !a.Unlisted.IsZero(); a = v.Attempt(a.Previous) {

@@ -86,7 +86,7 @@ func (q Question) Choose() (chosen []fsm.Directory) {
 		}
 	}
 	slices.Sort(wanted)
-	var taken []string // without links, since the supervisor reports those spellings
+	var taken []string // also with links resolved, as the supervisor reports them
 	for _, path := range wanted {
 		real, err := filepath.EvalSymlinks(path)
 		if err == nil && !isIn(path, taken) && !isIn(real, taken) {

@@ -16,7 +16,7 @@ import (
 const maxGrowth = 4
 
 // Widen replaces directories by the datasets that they are large parts of. Otherwise a run would
-// start anew when it first reads its validation or test set.
+// restart when it first reads its validation or test set.
 func (q Question) Widen(found []fsm.Directory) (wider []fsm.Directory) {
 	for _, d := range found {
 		if slices.ContainsFunc(wider, func(o fsm.Directory) bool { return subpath.Within(d.Path, o.Path) }) {
@@ -33,8 +33,7 @@ func (q Question) Widen(found []fsm.Directory) (wider []fsm.Directory) {
 	return wider
 }
 
-// mayBeDataset reports whether a directory holds nothing but the parts of one dataset, for all that
-// its names say.
+// mayBeDataset reports whether the names in a directory suggest a single dataset.
 func (q Question) mayBeDataset(dir string) bool {
 	isOther := func(e fs.DirEntry) bool {
 		name := filepath.Join(dir, e.Name())
