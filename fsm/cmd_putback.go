@@ -8,14 +8,16 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// Written describes what an attempt has changed in a dataset, in the copy of a directory, or in its
-// OwnData.
+// Written describes what an attempt has changed in a dataset, in the copy of a directory, in its
+// OwnData, or in a directory that cannot follow it.
 type Written struct {
-	// Tree is empty for OwnData.
+	// Tree is empty for the last two.
 	Tree string `json:"tree"`
 	// Kept is the directory of the run that has the files, and Files their number.
 	Kept  string `json:"kept"`
 	Files int    `json:"files,omitempty"`
+	// To is the submitter's path of a directory that cannot follow. Only the files directly in it count.
+	To string `json:"to,omitempty"`
 	// Removed is set if the attempt has deleted or renamed something.
 	Removed bool `json:"removed,omitempty"`
 }
@@ -33,6 +35,9 @@ type PutBack struct {
 // Destination returns the submitter's directory in which written files belong, or "" if they are a
 // dataset's. s is the spec of their experiment.
 func (w Written) Destination(s *Spec) string {
+	if s.Terminal != nil && validTreePath(w.To) {
+		return w.To
+	}
 	for _, own := range s.OwnData() {
 		if w.Tree == "" && w.Kept == own.At {
 			return own.Path

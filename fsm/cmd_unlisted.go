@@ -28,6 +28,9 @@ type ReportUnlisted struct {
 	// Path is one at which the machines differ.
 	Path        string      `json:"path"`
 	Directories []Directory `json:"directories,omitempty"`
+	// Leftover is set if an earlier run has written what is there, and Aside is its new name, if any.
+	Leftover bool   `json:"leftover,omitempty"`
+	Aside    string `json:"aside,omitempty"`
 	// Discard is set if the attempt's progress is invalid. It stays valid if the attempt has only
 	// failed for lack of the data.
 	Discard bool `json:"discard,omitempty"`
@@ -54,13 +57,23 @@ func (c *ReportUnlisted) apply(t *tx) Result {
 		t.addUnlisted(e.ID, d)
 	}
 	if a.Unlisted.IsZero() {
-		a.Unlisted = t.stored(message.New("terminal.unlisted", "path", c.Path, "node", t.nameOf(c.Node), "origin", t.nameOf(s.Terminal.Node)))
+		a.Unlisted = t.stored(c.reason(t.nameOf(c.Node), t.nameOf(s.Terminal.Node)))
 	}
 	if c.Discard {
 		a.Rejected = a.Unlisted
 	}
 	t.preemptAttempt(a, c.Node, a.Unlisted)
 	return ok()
+}
+
+func (c *ReportUnlisted) reason(node, origin string) message.Message {
+	switch {
+	case c.Aside != "":
+		return message.New("terminal.set_aside", "path", c.Path, "node", node, "origin", origin, "aside", c.Aside)
+	case c.Leftover:
+		return message.New("terminal.leftover", "path", c.Path, "node", node, "origin", origin)
+	}
+	return message.New("terminal.unlisted", "path", c.Path, "node", node, "origin", origin)
 }
 
 // addUnlisted adds a directory to an experiment's batch. If it is in a registered dataset, the

@@ -25,6 +25,8 @@ if not split.exists():
     split.parent.mkdir(exist_ok=True)
     split.write_text("random")
 show(split)`},
+	// mseitzer/pytorch-fid reads the images that a training has written.
+	{"outputs", "outputs/fake/1.png outputs/fake/2.png", `show(*sorted(Path(home, "outputs", "fake").glob("*.png")))`},
 	{"checkpoint", "runs/a/best.pt", `show(home + "/runs/a/best.pt")`},
 }
 
@@ -60,6 +62,7 @@ func TestDataAtComputedPathsFollows(t *testing.T) {
 			}
 			l.startsOnlyOnce()
 			l.returnsItsCache()
+			l.forgetsWhatSheHasDeleted()
 			l.keepsProgress()
 			l.forgetsWhatItMadeOfStaleData()
 			if !o.ordinary {
@@ -120,7 +123,7 @@ func (l computedLab) startsOnlyOnce() {
 	l.put(0, "same", "equal/1.jpg")
 	l.put(1, "same", "equal/1.jpg")
 	l.put(1, "own", "only/1.jpg")
-	l.put(0, "new", "trained/last.pt results/1.txt keys/.netrc")
+	l.put(0, "new", "trained/last.pt results/best.pt keys/.netrc")
 	l.write(`show(home + "/equal/1.jpg", home + "/only/1.jpg", *glob.glob(home + "/trained/*"), *glob.glob(home + "/results/*"),
     *filter(os.path.exists, [home + "/trained/last.pt", home + "/keys/.netrc"]))`)
 	l.expect("--device m2", "read ['same', 'own']", 1)
@@ -153,6 +156,38 @@ show(cache)`, n))
 		l.expect("--device m2", fmt.Sprintf("read ['%d']", min(n, 1)), min(n+1, 2))
 	}
 	l.sh("cat ~/.cache/features/x.npy", "1")
+}
+
+// forgetsWhatSheHasDeleted has files that no directory of the submission covers.
+func (l computedLab) forgetsWhatSheHasDeleted() {
+	const program = `made = Path(home, %q)
+if not made.exists():
+    made.parent.mkdir(parents=True, exist_ok=True)
+    made.with_suffix(".txt").write_text("beside")
+    made.write_text("%s")
+show(made)
+`
+	l.write(fmt.Sprintf(program, "feat.npy", "old"))
+	l.expect("--device m2", "read ['old']", 1)
+	l.sh("cat ~/feat.npy ~/feat.txt", "oldbeside")
+	l.write(fmt.Sprintf(program, "feat.npy", "new"))
+	l.expect("--device m2", "read ['old']", 1)
+	l.expect("--device m3", "read ['old']", 2)
+	l.sh("rm ~/feat.npy ~/feat.txt")
+	l.sh("cvlab show "+word(l.expect("--device m2", "read ['new']", 2)), "feat.npy.discarded-")
+	l.sh("cat ~/feat.npy; rm ~/feat.npy ~/feat.txt", "new")
+	for n := range 2 { // where a copy has been
+		l.write(fmt.Sprintf(program, "feat.npy", fmt.Sprint(n)))
+		l.expect("--device m3", fmt.Sprintf("read ['%d']", n), n+1)
+		l.sh("rm ~/feat.npy ~/feat.txt")
+	}
+
+	// A training resumes by itself, and soon saves again.
+	for n := range 3 {
+		l.write(fmt.Sprintf(program+"made.write_text('trained')", "runs/b/last.pt", fmt.Sprint(n)))
+		id := l.expect("--device m2", fmt.Sprintf("read ['%d']", n), min(n+1, 2))
+		l.sh("rm -rf ~/runs/b; cvlab delete --yes " + word(id))
+	}
 }
 
 // keepsProgress continues a run that has failed for lack of its test set.

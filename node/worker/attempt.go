@@ -272,12 +272,14 @@ func (w *Worker) finish(ctx context.Context, token fsm.Token, t *task, exit exec
 	w.judgeValidity(ctx, token, t)
 	how = w.orUnlisted(ctx, token, t, how)
 	how = w.judgeRestart(ctx, token, t, exit, how)
-	how = how.WithRemarks(w.preparer.FinalRemarks(t.about.experiment, t.about.number), tail)
 	if w.preparer.KeepSaves(ctx, token, t.rights, how.Class); ctx.Err() != nil {
 		return // the next daemon repeats it, and needs the state
 	}
+	how = how.WithRemarks(w.preparer.FinalRemarks(t.about.experiment, t.about.number), tail)
+	home := w.preparer.HomeOf(t.about.experiment, t.about.number)
 	w.preparer.DropState(ctx, t.about.experiment, t.about.number) // it may have explained a full disk
 	w.report(ctx, token, how)
+	w.preparer.DropLinks(token, t.rights, home)
 }
 
 // notImported matches what Python says when a package, or a library that it needs, is not there.

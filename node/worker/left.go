@@ -31,6 +31,7 @@ func (w *Worker) reportLeft(ctx context.Context, token fsm.Token, t *task, ended
 	}
 	began := time.Now()
 	left := w.preparer.Left(ctx, a, t.rights, ended)
+	w.preparer.Trace(ctx, a, t.rights, ended)
 	took := time.Since(began)
 	left.Node = w.replica.ID()
 	if was := v.LeftOn(a, left.Node); slices.Equal(left.Paths, was.Paths) && slices.Equal(left.Guessed, was.Guessed) {

@@ -3,15 +3,11 @@ package worker
 import (
 	"context"
 	"slices"
-	"strings"
-	"sync"
 	"time"
 
-	"github.com/deveronica/cvlab/cluster/runs/saves"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/executor/lib/places"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/internal/unlisted"
 	"github.com/deveronica/cvlab/node/worker/internal/outcome"
@@ -78,6 +74,8 @@ func (w *Worker) judgeReads(ctx context.Context, t *task, c unlisted.Check) (unl
 		return verdict, err
 	}
 	report := &fsm.ReportUnlisted{Token: token, Node: w.replica.ID(), Path: verdict.Differs, Directories: verdict.Follow, Discard: !c.Failed || verdict.IsTainted}
+	report.Leftover = verdict.Leftover
+	report.Aside = verdict.Aside
 	r, err := w.replica.Propose(ctx, report)
 	if err == nil {
 		w.replica.CatchUp(ctx, r.Index)
@@ -97,43 +95,13 @@ func (w *Worker) readsOf(token fsm.Token, t *task) (c unlisted.Check, isWanted b
 	e := v.Experiment(a.Experiment)
 	c.Since = e.CreatedAt
 	writers := v.Predecessors(s)
-	if continued := v.Attempt(s.Continues); continued != nil {
-		writers = append(writers, v.Experiment(continued.Experiment))
+	for old := v.Attempt(s.Continues); old != nil; old = v.Attempt(v.Spec(v.Experiment(old.Experiment)).Continues) {
+		writers = append(writers, v.Experiment(old.Experiment))
 	}
 	for _, other := range writers {
 		if other.CreatedAt.Before(c.Since) {
 			c.Since = other.CreatedAt
 		}
 	}
-	earlier := sync.OnceValue(func() []*fsm.Attempt { return attemptsLike(v, e, w.replica.ID()) })
-	c.Writer = func(path string, written time.Time) *fsm.Attempt {
-		for _, old := range earlier() {
-			left := v.LeftOn(old, w.replica.ID())
-			wasRunning := written.After(old.StartedAt.Add(-time.Second)) && written.Before(old.EndedAt.Add(time.Second))
-			hasLeft := slices.ContainsFunc(slices.Concat(left.Paths, left.Guessed), func(dir string) bool { return subpath.Within(path, dir) })
-			if wasRunning && hasLeft && written.Before(c.Began) && !s.Terminal.Borrowed {
-				return old
-			}
-		}
-		return nil
-	}
 	return c, true
-}
-
-// attemptsLike returns the attempts on a machine that have left files there, and have run the command
-// of e for its user, apart from numbers such as seeds.
-func attemptsLike(v fsm.View, e *fsm.Experiment, node string) (found []*fsm.Attempt) {
-	commandOf := func(e *fsm.Experiment) string {
-		s := v.Spec(e)
-		return saves.Pattern(s.Shell + strings.Join(s.Command, " "))
-	}
-	command := commandOf(e)
-	for other := range v.Newest() {
-		for a := v.Attempt(other.Token); a != nil && other.User == e.User; a = v.Attempt(a.Previous) {
-			if a.Node == node && len(a.Left) > 0 && commandOf(other) == command {
-				found = append(found, a)
-			}
-		}
-	}
-	return found
 }

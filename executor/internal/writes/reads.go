@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/deveronica/cvlab/executor/lib/places"
 	"github.com/deveronica/cvlab/fsm/lib/subpath"
 )
@@ -21,12 +23,21 @@ const (
 type readSet struct {
 	known   []string // nil if no record is wanted
 	list    []places.Access
-	seen    map[string]bool // true for a path in list, and false for its ancestors
+	seen    map[string]use
 	entries map[string]int
 }
 
+// use is the most that list says of a path.
+type use int
+
+const (
+	ancestor use = iota
+	opened
+	read
+)
+
 func newReadSet(env []string) readSet {
-	s := readSet{seen: map[string]bool{}, entries: map[string]int{}}
+	s := readSet{seen: map[string]use{}, entries: map[string]int{}}
 	for _, entry := range env {
 		if value, ok := strings.CutPrefix(entry, places.KnownVariable+"="); ok {
 			s.known = strings.Split(value, "\n")
@@ -39,10 +50,13 @@ func (s *readSet) covers(path string) bool {
 	return s.known != nil && !slices.ContainsFunc(s.known, func(dir string) bool { return subpath.Within(path, dir) })
 }
 
-func (s *readSet) add(path string) {
-	if !s.seen[path] && len(s.list) < maxReads && !strings.Contains(path, "-packages/") && s.covers(path) && s.admit(path) {
-		s.seen[path] = true
-		s.list = append(s.list, places.Access{Path: path, At: time.Now()})
+// add adds a file or directory that the job has opened. The file is open as fd.
+func (s *readSet) add(path string, fd int, how use) {
+	var st unix.Stat_t
+	isNew := s.seen[path] < how && len(s.list) < maxReads && !strings.Contains(path, "-packages/")
+	if isNew && s.covers(path) && s.admit(path) && unix.Fstat(fd, &st) == nil {
+		s.seen[path] = how
+		s.list = append(s.list, places.Access{Path: path, At: time.Now(), Made: time.Unix(st.Ctim.Unix()), Read: how == read})
 	}
 }
 
@@ -55,7 +69,7 @@ func (s *readSet) admit(path string) bool {
 	if s.entries[dir] == maxEntries || !s.admit(dir) {
 		return false
 	}
-	s.seen[path] = false
+	s.seen[path] = ancestor
 	if isHidden := strings.HasPrefix(filepath.Base(path), "."); !isHidden && dir != "/" {
 		s.entries[dir]++
 	}

@@ -60,7 +60,7 @@ func Start(pid int, list []mounts.Mount, state string, env []string) (*Watcher, 
 		// one.
 		var mask uint64 = writeEvents
 		if w.reads.covers(point) {
-			mask |= unix.FAN_OPEN | unix.FAN_ONDIR
+			mask |= unix.FAN_OPEN | unix.FAN_CLOSE_NOWRITE | unix.FAN_ONDIR
 		}
 		err := unix.FanotifyMark(fd, unix.FAN_MARK_ADD|unix.FAN_MARK_MOUNT, mask, unix.AT_FDCWD, proc.Of(pid).Path("root")+point)
 		if err != nil && !errors.Is(err, unix.ENOENT) { // or another mount hides it
@@ -150,8 +150,10 @@ func (w *Watcher) drain(group uintptr) (found bool) {
 			if exists && event.Mask&writeEvents != 0 {
 				w.files.add(mounts.Outside(w.mounts, path), int(event.Fd))
 			}
-			if exists && event.Mask&unix.FAN_OPEN != 0 {
-				w.reads.add(path)
+			if exists && event.Mask&unix.FAN_CLOSE_NOWRITE != 0 {
+				w.reads.add(path, int(event.Fd), read)
+			} else if exists && event.Mask&unix.FAN_OPEN != 0 {
+				w.reads.add(path, int(event.Fd), opened)
 			}
 			_ = unix.Close(int(event.Fd)) // it was not written to
 		}

@@ -6,7 +6,7 @@ import "time"
 // each line.
 const KnownVariable = "CVLAB_KNOWN_PATHS"
 
-// Access is the first use of a path by a job.
+// Access is a job's first test, opening or reading of a path.
 type Access struct {
 	Path string    `json:"path"`
 	At   time.Time `json:"at"`
@@ -14,4 +14,7 @@ type Access struct {
 	Absent bool `json:"absent,omitempty"`
 	// Direct is set if the program's own code has used it, and not a library.
 	Direct bool `json:"direct,omitempty"`
+	// Made is the change time of a file that it has opened, and Read is set if that was for reading.
+	Made time.Time `json:"made,omitzero"`
+	Read bool      `json:"read,omitempty"`
 }

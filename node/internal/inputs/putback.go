@@ -105,7 +105,7 @@ func (b *basis) deliver(ctx context.Context, w fsm.Written, files []runfiles.Wri
 	if err != nil {
 		return err
 	}
-	if w.Tree == "" {
+	if w.Tree == "" && w.To == "" { // a run has not seen what is at To, so it replaces nothing there
 		if err := b.compareOwn(d.dir, files); err != nil {
 			return err
 		}

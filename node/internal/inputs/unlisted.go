@@ -1,7 +1,6 @@
 package inputs
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -33,7 +32,8 @@ func (a *API) Unlisted(ctx context.Context, c unlisted.Check) (verdict unlisted.
 	}
 	q := c.Question(e.User, s, uses)
 	chosen, err := a.chooseOp().call(ctx, a.machine, s.Terminal.Node, probeTime, q)
-	for _, d := range chosen {
+	aside := chosen.Aside
+	for _, d := range chosen.Follow {
 		inside := slices.DeleteFunc(slices.Clone(uses), func(u unlisted.Use) bool { return !subpath.Within(u.Path, d.Path) })
 		if slices.Contains(c.Equal, d.Path) || len(inside) == 0 {
 			continue
@@ -42,7 +42,8 @@ func (a *API) Unlisted(ctx context.Context, c unlisted.Check) (verdict unlisted.
 		request := digestRequest{User: e.User, Path: d.Path, Limit: max(leastCompareTime, inside[0].Age)}
 		local := request
 		local.Path = c.Local(d.Path, inside[0])
-		if !slices.ContainsFunc(inside, func(u unlisted.Use) bool { return u.Tainted }) {
+		isLeftover := slices.ContainsFunc(inside, func(u unlisted.Use) bool { return u.Leftover })
+		if !isLeftover && !d.File {
 			local.SkipAfter = c.Since
 		}
 		var same bool
@@ -52,12 +53,18 @@ func (a *API) Unlisted(ctx context.Context, c unlisted.Check) (verdict unlisted.
 			verdict.Equal = append(verdict.Equal, d.Path)
 			continue
 		}
-		verdict.Differs = cmp.Or(verdict.Differs, d.Path)
+		if d.File && inside[0].Created { // it would become a mount, which the program could not replace
+			aside = append(aside, inside[0])
+		}
+		if verdict.Differs == "" {
+			verdict.Differs = d.Path
+			verdict.Leftover = isLeftover
+		}
 		verdict.Follow = append(verdict.Follow, d)
 		verdict.IsTainted = verdict.IsTainted || slices.ContainsFunc(inside, func(u unlisted.Use) bool { return !u.Absent })
 	}
-	if err == nil {
-		err = a.setAside(ctx, e.User, c, uses, chosen, &verdict)
+	if err == nil && len(aside) > 0 {
+		err = a.setAside(ctx, e.User, c, aside, &verdict)
 	}
 	if len(verdict.Follow) > 0 {
 		if wider, err := a.widenOp().call(ctx, a.machine, s.Terminal.Node, stallTime, widening{q, verdict.Follow}); err == nil {
@@ -75,13 +82,15 @@ func (a *API) Unlisted(ctx context.Context, c unlisted.Check) (verdict unlisted.
 	return verdict, err
 }
 
-// setAside renames the tainted files among uses that are in none of the chosen directories.
-func (a *API) setAside(ctx context.Context, user string, c unlisted.Check, uses []unlisted.Use, chosen []fsm.Directory, verdict *unlisted.Verdict) error {
+// setAside renames the files of some uses, which invalidates the attempt.
+func (a *API) setAside(ctx context.Context, user string, c unlisted.Check, uses []unlisted.Use, verdict *unlisted.Verdict) error {
 	return a.asUser(ctx, user, func() error {
 		for _, u := range uses {
-			isChosen := slices.ContainsFunc(chosen, func(d fsm.Directory) bool { return subpath.Within(u.Path, d.Path) })
-			if u.Tainted && !isChosen && c.SetAside(u) {
-				verdict.Differs = cmp.Or(verdict.Differs, u.Path)
+			aside, ok := c.SetAside(u)
+			if ok && u.Leftover && verdict.Aside == "" {
+				verdict.Differs = u.Path
+				verdict.Aside = aside
+				verdict.Leftover = true
 				verdict.IsTainted = true
 			}
 		}
@@ -111,9 +120,9 @@ func (a *API) refreshOp() slowOperation[server.ScanOrder, struct{}] {
 	}}
 }
 
-func (a *API) chooseOp() slowOperation[unlisted.Question, []fsm.Directory] {
-	return slowOperation[unlisted.Question, []fsm.Directory]{"/trees/unlisted/choose", func(ctx context.Context, q unlisted.Question) ([]fsm.Directory, error) {
-		return a.answer(ctx, q.User, q.Choose)
+func (a *API) chooseOp() slowOperation[unlisted.Question, unlisted.Choice] {
+	return slowOperation[unlisted.Question, unlisted.Choice]{"/trees/unlisted/choose", func(ctx context.Context, q unlisted.Question) (unlisted.Choice, error) {
+		return answer(ctx, a, q.User, q.Choose)
 	}}
 }
 
@@ -124,21 +133,21 @@ type widening struct {
 
 func (a *API) widenOp() slowOperation[widening, []fsm.Directory] {
 	return slowOperation[widening, []fsm.Directory]{"/trees/unlisted/widen", func(ctx context.Context, w widening) ([]fsm.Directory, error) {
-		return a.answer(ctx, w.User, func() []fsm.Directory { return w.Widen(w.Found) })
+		return answer(ctx, a, w.User, func() []fsm.Directory { return w.Widen(w.Found) })
 	}}
 }
 
 // answer calls f with a user's permissions.
-func (a *API) answer(ctx context.Context, user string, f func() []fsm.Directory) ([]fsm.Directory, error) {
+func answer[T any](ctx context.Context, a *API, user string, f func() T) (none T, _ error) {
 	if err := a.scans.mayScan(ctx, server.ScanOrder{User: user}); err != nil {
-		return nil, err
+		return none, err
 	}
-	var found []fsm.Directory
+	var found T
 	err := a.watch.run(ctx, "unlisted data of "+user, stallTime, func(ctx context.Context, _ func()) error {
 		return a.asUser(ctx, user, func() error { found = f(); return nil })
 	})
 	if err != nil {
-		return nil, err
+		return none, err
 	}
 	return found, nil
 }

@@ -39,7 +39,9 @@ func ListWritten(ctx context.Context, source runaccess.Source, a *fsm.Attempt, w
 		}
 		add := func(f runs.File, link string) {
 			name, ok := strings.CutPrefix(f.Path, runs.EscapePath(w.Kept)+"/")
-			if ok && !f.Input && (w.Tree != "" || !places.IsCode(name)) {
+			_, uncopied := runs.Uncopied(f.Path)
+			isOther := w.To != "" && (strings.Contains(name, "/") || uncopied != "")
+			if ok && !isOther && !f.Input && (w.Tree != "" || !places.IsCode(name)) {
 				found = append(found, WrittenFile{f, runs.UnescapePath(name), page.Modes[f.Path], link, runs.OfRank(a, page.Rank)})
 			}
 		}

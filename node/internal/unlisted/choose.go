@@ -23,8 +23,10 @@ const (
 	manyAlike = 100
 	// maxExamined is how many paths below a directory may show that it is not data.
 	maxExamined = 2000
-	// maxBesideCreated is how many bytes may follow for a file that a run can make itself.
-	maxBesideCreated = 1 << 30
+	// maxCovers limits the copies that hide leftovers, since each run of a sweep may have its own.
+	maxCovers = 16
+	// maxSmall is how many bytes may follow although the run may not need them.
+	maxSmall = 1 << 30
 )
 
 // Question asks the submitting machine what it has at some paths.
@@ -58,15 +60,29 @@ func (c Check) Question(user string, s *fsm.Spec, uses []Use) Question {
 	return q
 }
 
-// Choose returns what must follow a run so that it finds the submitter's data. For a cache that only
-// the run's machine has, it creates the directory in which a terminal would have put it.
-func (q Question) Choose() (chosen []fsm.Directory) {
+// Choice is the answer to a Question.
+type Choice struct {
+	// Follow is what must follow a run so that it finds the submitter's data.
+	Follow []fsm.Directory `json:"follow,omitempty"`
+	// Aside are the leftovers that the run must not find, and that none of those hides.
+	Aside []Use `json:"aside,omitempty"`
+}
+
+// Choose answers a question. For a leftover that only the run's machine has, it creates the directory in
+// which a terminal would have put it.
+func (q Question) Choose() (chosen Choice) {
 	var wanted []string
 	for _, u := range q.Uses {
-		if isIn(u.Path, wanted) {
+		if isIn(u.Path, wanted) || localdata.Shared(u.Path) || isSoftware(u.Path) || strings.Contains(u.Path, "/mlruns/") {
 			continue
 		}
-		if path := q.pathFor(u); path != "" {
+		path := ""
+		if !q.isUnwanted(u) {
+			path = q.pathFor(u)
+		} else if path = q.coverFor(u); path == "" {
+			chosen.Aside = append(chosen.Aside, u)
+		}
+		if path != "" {
 			wanted = append(wanted, path)
 		}
 	}
@@ -81,7 +97,7 @@ func (q Question) Choose() (chosen []fsm.Directory) {
 	}
 	for dir, entries := range used {
 		isNew := func(path string) bool { return subpath.Within(path, dir) }
-		if len(entries) >= manyUsed && slices.ContainsFunc(wanted, isNew) && q.mayFollow(dir) {
+		if len(entries) >= manyUsed && slices.ContainsFunc(wanted, isNew) && q.mayHide(dir) && holdsData(dir) {
 			wanted = append(wanted, dir)
 		}
 	}
@@ -91,44 +107,82 @@ func (q Question) Choose() (chosen []fsm.Directory) {
 		real, err := filepath.EvalSymlinks(path)
 		if err == nil && !isIn(path, taken) && !isIn(real, taken) {
 			_, isDir, _ := madeAt(path)
-			chosen = append(chosen, fsm.Directory{Path: path, File: !isDir})
+			chosen.Follow = append(chosen.Follow, fsm.Directory{Path: path, File: !isDir})
 			taken = append(taken, path, real)
 		}
 	}
+	chosen.Aside = slices.DeleteFunc(chosen.Aside, func(u Use) bool { return isIn(u.Path, taken) })
 	return chosen
+}
+
+// isUnwanted reports whether a use is of a leftover that the terminal would not have had. One beside
+// data that only the run's machine has belongs to that data.
+func (q Question) isUnwanted(u Use) bool {
+	dir := filepath.Dir(u.Path)
+	_, _, exists := madeAt(u.Path)
+	isOutput := looksLikeOutput(u.Path, q.Home)
+	switch {
+	case !u.Leftover, isOutput && !q.isInput(u):
+		return false
+	case u.Tainted:
+		return !exists || isOutput
+	}
+	return !exists && (IsCommon(dir, q.Home) || !q.lacksOthersIn(dir))
+}
+
+// coverFor returns a directory whose copy would hide a leftover, or "".
+func (q Question) coverFor(u Use) string {
+	dir := filepath.Dir(u.Path)
+	if saves.IsModelDir(dir) { // transformers resumes from the last such directory, even if it is empty
+		dir = filepath.Dir(dir)
+	}
+	_, _, exists := madeAt(u.Path)
+	hasRoom := len(q.Copied) < maxCovers
+	if !exists && hasRoom && q.mayHide(dir) && !q.lacksOthersIn(dir) && (q.mayFollow(dir) || isSmall(dir)) && os.MkdirAll(dir, 0o755) == nil {
+		return dir
+	}
+	return ""
+}
+
+// isInput reports whether a run depends on a path that is named like an output. It does not on one that
+// it has created, or on checkpoints that it can do without.
+func (q Question) isInput(u Use) bool {
+	_, isDir, _ := madeAt(u.Path)
+	isReadBelow := func(o Use) bool { return o.Read && !saves.IsCheckpoint(o.Path) && subpath.Within(o.Path, u.Path) }
+	isMissed := u.Needed || (u.Absent && !u.Created && u.Age < earlyTime)
+	switch {
+	case isDir && isMissed:
+		return isSmall(u.Path) && !slices.ContainsFunc(namesBelow(u.Path), saves.IsCheckpoint)
+	case isDir:
+		return slices.ContainsFunc(q.Uses, isReadBelow)
+	case saves.IsCheckpoint(u.Path):
+		return u.Needed || !u.Absent
+	}
+	return u.Read || isMissed
 }
 
 // pathFor returns the file or directory that should follow for a use, or "".
 func (q Question) pathFor(u Use) string {
-	if localdata.Shared(u.Path) || isSoftware(u.Path) {
-		return ""
-	}
 	dir := filepath.Dir(u.Path)
 	made, isDir, exists := madeAt(u.Path)
-	// A checkpoint that the run has read or needs is an input, wherever it is.
-	isInput := (u.Needed || !u.Absent) && !isDir && saves.IsCheckpoint(u.Path)
-	isOutput := q.looksLikeOutput(u.Path)
+	mayFollow := func(dir string) bool { return q.mayHide(dir) && holdsData(dir) }
 	switch {
-	case isOutput && (!isInput || u.Tainted):
-	case !exists && u.Leftover && !isOutput && !q.lacksOthersIn(dir) && q.mayFollow(dir):
-		if os.MkdirAll(dir, 0o755) == nil {
-			return dir
-		}
+	case looksLikeOutput(u.Path, q.Home) && !q.isInput(u):
 	case !exists, u.Absent && made.After(q.Since):
-	case isDir && q.mayFollow(u.Path) && (!u.Absent || localdata.Holds(u.Path)):
+	case isDir && mayFollow(u.Path) && (!u.Absent || localdata.Holds(u.Path)):
 		return u.Path
 	case !localdata.IsUsersFile(u.Path, q.Home) || localdata.HasCredentials(u.Path):
-	case u.Created: // a single file is a mount, which the program could not replace
-		if q.mayFollow(dir) && sizeOf(dir, maxBesideCreated) <= maxBesideCreated {
-			return dir
-		}
-	case isAmongMany(u.Path) && q.mayFollow(dir):
+	case u.Created && q.mayFollow(dir) && isSmall(dir): // it may come with other files
+		return dir
+	case !u.Created && isAmongMany(u.Path) && !saves.IsNamedSave(u.Path) && mayFollow(dir):
 		return dir
 	default:
 		return u.Path
 	}
 	return ""
 }
+
+func isSmall(dir string) bool { return sizeOf(dir, maxSmall) <= maxSmall }
 
 // lacksOthersIn reports whether a run has read data in a directory that only its machine has.
 func (q Question) lacksOthersIn(dir string) bool {
@@ -142,8 +196,8 @@ func (q Question) lacksOthersIn(dir string) bool {
 }
 
 // looksLikeOutput goes by the last directory that is named for data or for outputs. A cache is data.
-func (q Question) looksLikeOutput(path string) bool {
-	if rest, ok := subpath.Rel(path, q.Home); ok {
+func looksLikeOutput(path, home string) bool {
+	if rest, ok := subpath.Rel(path, home); ok {
 		path = rest
 	}
 	for _, name := range slices.Backward(strings.Split(path, "/")) {
@@ -165,29 +219,42 @@ func isAmongMany(path string) bool {
 	return len(entries) >= manyAlike
 }
 
-// mayFollow reports whether a directory can follow as a whole: it is no home or project, hides no other
-// input, and holds neither libraries nor the outputs of trainings.
+// mayFollow reports whether a directory can follow as a whole, although the run has used only a part.
 func (q Question) mayFollow(dir string) bool {
+	return q.mayHide(dir) && !looksLikeOutput(dir, q.Home) && holdsData(dir)
+}
+
+// mayHide reports whether a copy may take the place of a directory.
+func (q Question) mayHide(dir string) bool {
 	holdsFixed := slices.ContainsFunc(q.Fixed, func(path string) bool { return subpath.Within(path, dir) })
-	isDisk := filepath.Dir(dir) == "/"
-	isSettings := slices.Contains([]string{".cache", ".config", ".local"}, filepath.Base(dir))
-	if holdsFixed || isDisk || isSettings || localdata.IsGeneral(dir, q.Home) || q.looksLikeOutput(dir) {
-		return false
-	}
-	var files, saved int
-	for pending := []string{dir}; len(pending) > 0 && files+len(pending) < maxExamined; pending = pending[1:] {
-		for _, e := range localdata.Entries(pending[0]) {
-			switch name := e.Name(); {
-			case e.IsDir():
-				pending = append(pending, filepath.Join(pending[0], name))
-				continue
-			case filepath.Ext(name) == ".so":
-				return false
-			case strings.Contains(name, ".tfevents.") || saves.IsNamedSave(name):
-				saved++
-			}
-			files++
+	return !holdsFixed && !IsCommon(dir, q.Home)
+}
+
+// holdsData reports whether a directory holds neither libraries nor the outputs of trainings.
+func holdsData(dir string) bool {
+	names := namesBelow(dir)
+	saved := 0
+	for _, name := range names {
+		switch {
+		case filepath.Ext(name) == ".so":
+			return false
+		case strings.Contains(name, ".tfevents.") || saves.IsNamedSave(name):
+			saved++
 		}
 	}
-	return saved*10 <= files // a dataset may come with some weights
+	return saved*10 <= len(names) // a dataset may come with some weights
+}
+
+// namesBelow returns the base names of the first files in and below a directory.
+func namesBelow(dir string) (names []string) {
+	for pending := []string{dir}; len(pending) > 0 && len(names)+len(pending) < maxExamined; pending = pending[1:] {
+		for _, e := range localdata.Entries(pending[0]) {
+			if e.IsDir() {
+				pending = append(pending, filepath.Join(pending[0], e.Name()))
+			} else {
+				names = append(names, e.Name())
+			}
+		}
+	}
+	return names
 }

@@ -7,7 +7,7 @@
 package unlisted
 
 import (
-	"fmt"
+	"cmp"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/deveronica/cvlab/cluster/runs/saves"
 	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/executor/lib/places"
 	"github.com/deveronica/cvlab/executor/lib/proc"
@@ -39,8 +40,11 @@ type Check struct {
 	Began, Since time.Time
 	// Failed is set if it has ended with an error.
 	Failed bool
-	// Writer returns the earlier attempt of the same command that wrote a file at a time, or nil.
-	Writer func(path string, written time.Time) *fsm.Attempt
+	// Self is its Trace, and Traces the directory with those of its account, or "".
+	Self   Trace
+	Traces string
+	// State returns an attempt, or nil if its run has been deleted.
+	State func(fsm.Token) *fsm.Attempt
 }
 
 // Verdict is the result of a Check.
@@ -51,7 +55,10 @@ type Verdict struct {
 	Follow  []fsm.Directory
 	// IsTainted is set if it has found other content there, rather than nothing.
 	IsTainted bool
-	Equal     []string
+	// Leftover is set if an earlier run has left that content, and Aside is where it has been moved.
+	Leftover bool
+	Aside    string
+	Equal    []string
 	// Unverified is a file that it has read, if the comparison has failed.
 	Unverified string
 }
@@ -64,11 +71,13 @@ type Use struct {
 	// Absent is as in places.Access, and Needed is set if the run may have failed because of that.
 	Absent bool `json:"absent,omitempty"`
 	Needed bool `json:"needed,omitempty"`
-	// Created is set if the run has then written the file itself, and Leftover if an earlier run has.
-	Created  bool `json:"created,omitempty"`
+	// Read is as in places.Access.
+	Read bool `json:"read,omitempty"`
+	// Created is set if the run has then written the file itself.
+	Created bool `json:"created,omitempty"`
+	// Leftover is set if an earlier run has written it, and Tainted if that had read the wrong data.
 	Leftover bool `json:"leftover,omitempty"`
-	// Tainted is set for the Leftover of an attempt that has read the wrong data.
-	Tainted bool `json:"tainted,omitempty"`
+	Tainted  bool `json:"tainted,omitempty"`
 	// Dir is set for a directory of the run's machine.
 	Dir bool `json:"dir,omitempty"`
 	// Age is how long the attempt had run.
@@ -78,34 +87,36 @@ type Use struct {
 // Select returns the reads of an attempt that may be data.
 func (c Check) Select() (uses []Use) {
 	mounts, _ := proc.Self.Mounts() // without them, nothing is known to be shared
+	tested := map[string]bool{}     // by the program's own code, which may thus do without it
 	for _, r := range c.Reads {
-		use := Use{Path: r.Path, Absent: r.Absent, Age: r.At.Sub(c.Began)}
-		if rest, ok := subpath.Rel(r.Path, c.Home); ok && c.Home != c.OriginHome && !subpath.Within(r.Path, c.OriginHome) {
-			use.Path = filepath.Join(c.OriginHome, rest)
-			use.Moved = true
-		}
-		if !filepath.IsAbs(r.Path) || isIn(use.Path, c.Known) || !c.mayBeData(use.Path, r.Direct) || localdata.ServerOf(mounts, r.Path) != "" {
+		tested[r.Path] = tested[r.Path] || (r.Direct && r.Made.IsZero())
+	}
+	history := c.history()
+	for _, r := range c.Reads {
+		use := Use{Path: c.AtOrigin(r.Path), Absent: r.Absent, Age: r.At.Sub(c.Began)}
+		use.Moved = use.Path != r.Path
+		if !filepath.IsAbs(r.Path) || isIn(use.Path, c.Known) || !c.mayBeData(use.Path, r.Direct || tested[r.Path]) || localdata.ServerOf(mounts, r.Path) != "" {
 			continue
 		}
 		real, err := filepath.EvalSymlinks(r.Path)
-		leadsToKnown := err == nil && isIn(real, c.Known) && !subpath.Within(real, c.Home)
+		leadsToKnown := err == nil && isIn(real, c.Known) && !subpath.Within(real, c.Home) && !isInView(real)
 		if leadsToKnown || isSoftware(r.Path) {
 			continue
 		}
-		switch made, isDir, exists := madeAt(r.Path); {
+		made, isDir, exists := madeAt(r.Path)
+		use.Dir = isDir
+		use.Read = r.Read && !isDir
+		if isFound := !r.Absent && !isDir && (r.Read || tested[r.Path]); isFound {
+			// The file may have been replaced since.
+			use.Leftover, use.Tainted = history.judge(r.Path, cmp.Or(r.Made, made), tested[r.Path] && !looksLikeOutput(use.Path, c.OriginHome))
+		}
+		switch {
 		case r.Absent && !exists:
 			use.Needed = c.Failed
 		case r.Absent && r.Direct && !isDir && use.Age < earlyTime:
 			use.Created = true
-		case r.Absent || !exists:
-			continue
-		case made.Before(c.Since):
-			use.Dir = isDir
-			use.Leftover = !isDir && c.Writer(r.Path, made) != nil
-		case !isDir && c.isByDiscarded(r.Path, made):
-			use.Leftover = true
-			use.Tainted = true
-		default:
+		case use.Leftover:
+		case r.Absent || !exists || !made.Before(c.Since):
 			continue
 		}
 		uses = append(uses, use)
@@ -118,21 +129,12 @@ func (c Check) Select() (uses []Use) {
 	})
 }
 
-func (c Check) isByDiscarded(path string, written time.Time) bool {
-	writer := c.Writer(path, written)
-	return writer != nil && writer.Discarded()
-}
-
-// SetAside renames a tainted file that no copy can hide, unless it is older than its writer. It
-// reports whether it has.
-func (c Check) SetAside(u Use) bool {
-	path := c.Local(u.Path, u)
-	var st unix.Statx_t
-	if unix.Statx(unix.AT_FDCWD, path, 0, unix.STATX_BTIME, &st) != nil || !c.isByDiscarded(path, time.Unix(st.Btime.Sec, int64(st.Btime.Nsec))) {
-		return false
+// AtOrigin returns the submitting machine's path for one of the run.
+func (c Check) AtOrigin(path string) string {
+	if rest, ok := subpath.Rel(path, c.Home); ok && c.Home != c.OriginHome && !subpath.Within(path, c.OriginHome) {
+		return filepath.Join(c.OriginHome, rest)
 	}
-	aside := fmt.Sprintf("%s.discarded-%d-%d", path, c.Attempt.Experiment, c.Attempt.Number)
-	return os.Rename(path, aside) == nil
+	return path
 }
 
 // Local returns where the run has used a path of the submitting machine, given a use in it.
@@ -147,6 +149,10 @@ func isIn(path string, dirs []string) bool {
 	return slices.ContainsFunc(dirs, func(dir string) bool { return subpath.Within(path, dir) })
 }
 
+// isInView reports whether a real path is that of a single file that has once followed a run. Later
+// runs write through the link that remains.
+func isInView(real string) bool { return strings.Contains(real, "/.views/file-") }
+
 // mayBeData leaves out code, and what libraries keep in hidden, temporary and system directories
 // without calling it data.
 func (c Check) mayBeData(path string, isDirect bool) bool {
@@ -160,7 +166,9 @@ func (c Check) mayBeData(path string, isDirect bool) bool {
 	rest = "/" + strings.TrimPrefix(rest, "/")
 	isOfLibraries := strings.Contains(rest, "/.") || (!isInHome && isIn(rest, []string{"/tmp", "/var", "/opt", "/snap", "/nix", "/dev/shm"}))
 	isCalledData := slices.ContainsFunc(strings.Split(rest, "/"), codepath.IsDataName) && !isIn(rest, []string{"/.cache", "/.local"})
-	return isDirect || !isOfLibraries || isCalledData
+	// The examples of transformers save below /tmp, and resume from there.
+	isOfProgram := !isInHome && subpath.Within(path, "/tmp") && (filepath.Dir(path) == "/tmp" || saves.IsNamedSave(path))
+	return isDirect || !isOfLibraries || isCalledData || isOfProgram
 }
 
 // isSoftware is like localdata.IsSoftware, but also recognizes other installations, such as CUDA's.

@@ -51,19 +51,23 @@ func TestChoose(t *testing.T) {
 		"among datasets":    {files: "data/pets/%d.jpg data/cars/1.jpg", read: "data/pets", want: "data/pets"},
 		"a document":        {files: "Documents/a.csv Documents/b.csv", absent: "Documents/a.csv", want: "Documents/a.csv"},
 		"many classes":      {files: "set/%d/1.jpg", read: "set/1 set/2 set/3 set/4 set/5 set/6 set/7 set/8", want: "set"},
-		"a read checkpoint": {files: "runs/a/best.pt runs/a/log.txt", read: "runs/a/best.pt runs/a/log.txt runs/a", want: "runs/a/best.pt"},
-		"old outputs":       {files: "mine/last.pt mine/plot.png results/a.csv", absent: "mine mine/last.pt results results/a.csv"},
-		"credentials":       {files: ".aws/credentials .key keys/id_rsa", absent: ".aws/credentials .key keys/id_rsa"},
-		"software":          {files: "cuda/bin/nvcc cuda/include/cuda.h R/4/a/libs/a.so", read: "cuda/include/cuda.h R/4"},
-		"the home":          {files: "a/1.jpg", read: "."},
-		"only elsewhere":    {read: "pets/1.jpg"},
+		"a read checkpoint": {files: "runs/a/best.pt runs/a/log.txt", read: "runs/a/best.pt runs/a", want: "runs/a/best.pt"},
+		"old outputs":       {files: "mine/last.pt mine/plot.png results/last.pt", absent: "mine mine/last.pt results"},
+		"an optional table": {files: "results/a.csv", absent: "results/a.csv", want: "results/a.csv"},
+		"a tracker's store": {files: "mlruns/0/meta.yaml", read: "mlruns/0/meta.yaml"},
+		// mseitzer/pytorch-fid reads the images that a training has written.
+		"read outputs":   {files: "results/fake/%d.png", read: "results/fake results/fake/1.png", want: "results/fake"},
+		"credentials":    {files: ".aws/credentials .key keys/id_rsa", absent: ".aws/credentials .key keys/id_rsa"},
+		"software":       {files: "cuda/bin/nvcc cuda/include/cuda.h R/4/a/libs/a.so", read: "cuda/include/cuda.h R/4"},
+		"the home":       {files: "a/1.jpg", read: "."},
+		"only elsewhere": {read: "pets/1.jpg"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			q := Question{Home: makeHome(t, c.files), Since: time.Now().Add(time.Hour)}
 			for path := range strings.FieldsSeq(c.read + " " + c.absent) {
-				q.Uses = append(q.Uses, Use{Path: filepath.Join(q.Home, path), Absent: c.absent != ""})
+				q.Uses = append(q.Uses, Use{Path: filepath.Join(q.Home, path), Absent: c.absent != "", Read: c.absent == "" && filepath.Ext(path) != ""})
 			}
-			chosen := q.Choose()
+			chosen := q.Choose().Follow
 			if got := relative(q.Home, chosen); got != c.want {
 				t.Errorf("got %q, want %q", got, c.want)
 			}
@@ -80,11 +84,11 @@ func TestChoose(t *testing.T) {
 func TestACacheDoesNotHideDataThatOnlyAnotherMachineHas(t *testing.T) {
 	q := Question{Home: t.TempDir()}
 	q.Uses = []Use{{Path: q.Home + "/pets/index.npy", Leftover: true}, {Path: q.Home + "/pets/1.jpg"}}
-	if got := relative(q.Home, q.Choose()); got != "" {
+	if got := relative(q.Home, q.Choose().Follow); got != "" {
 		t.Errorf("got %q, want nothing", got)
 	}
 	q.Uses = q.Uses[:1]
-	if got := relative(q.Home, q.Choose()); got != "pets" {
+	if got := relative(q.Home, q.Choose().Follow); got != "pets" {
 		t.Errorf("for the cache alone got %q, want pets", got)
 	}
 }
@@ -92,7 +96,6 @@ func TestACacheDoesNotHideDataThatOnlyAnotherMachineHas(t *testing.T) {
 func TestSelect(t *testing.T) {
 	home := makeHome(t, "pets/1.jpg plots/1.png given/1.jpg .cache/torch/a.pth .cache/mine/a.npy made.json lib.py")
 	c := Check{Home: home, OriginHome: "/home/ana", Known: []string{"/home/ana/given"}, Since: time.Now().Add(time.Hour)}
-	c.Writer = func(string, time.Time) *fsm.Attempt { return nil }
 	late := c.Began.Add(time.Hour)
 	for _, r := range []places.Access{
 		{Path: "given/1.jpg"},

@@ -37,7 +37,7 @@ func (q Question) Widen(found []fsm.Directory) (wider []fsm.Directory) {
 func (q Question) mayBeDataset(dir string) bool {
 	isOther := func(e fs.DirEntry) bool {
 		name := filepath.Join(dir, e.Name())
-		return e.IsDir() && (localdata.IsGeneral(name, q.Home) || q.looksLikeOutput(name))
+		return e.IsDir() && (localdata.IsGeneral(name, q.Home) || looksLikeOutput(name, q.Home))
 	}
 	return !codepath.IsDataName(filepath.Base(dir)) && q.mayFollow(dir) && !slices.ContainsFunc(localdata.Entries(dir), isOther)
 }

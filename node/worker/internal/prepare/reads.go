@@ -17,8 +17,10 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/workdir"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/lib/subpath"
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/node/internal/unlisted"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/outputs"
 )
 
 // maxReadsFile exceeds what the limits of cvlab_hooks/reads.py allow.
@@ -72,21 +74,64 @@ func (p *Preparer) Reads(a *fsm.Attempt, s *fsm.Spec, user *account.Account) unl
 	record := p.recordOf(a.Experiment, a.Number)
 	c := unlisted.Check{Attempt: a, Home: record.Home, OriginHome: cmp.Or(s.Terminal.Home, record.Home), Began: cmp.Or(record.Made, a.StartedAt)}
 	c.Known = append(p.knownPaths(s), filepath.Dir(p.Dirs.Runs()), filepath.Dir(p.Dirs.RealRuns()))
+	v := p.Replica.View()
+	c.State = v.Attempt
+	if e := v.Experiment(a.Experiment); e != nil && !s.Terminal.Borrowed { // a rerun is in no terminal of its user
+		c.Traces = p.Dirs.TracesFor(user)
+		c.Self = unlisted.Trace{Token: a.Token, User: e.User, Program: programOf(s), Code: s.Code}
+	}
 	var text []byte
 	_ = user.Try(func() (err error) { // only Python programs write it
 		text, err = fsutil.ReadHead(filepath.Join(dir, runs.ReadsFile), syscall.O_NOFOLLOW|syscall.O_NONBLOCK, maxReadsFile)
 		return err
 	})
 	for line := range strings.Lines(string(text)) {
-		var at int64
+		var at, made int64
 		var r places.Access
-		if _, err := fmt.Sscan(line, &at, &r.Absent, &r.Direct); err == nil && strings.Contains(line, " /") && strings.HasSuffix(line, "\n") {
+		if _, err := fmt.Sscan(line, &at, &r.Absent, &r.Direct, &made); err == nil && strings.Contains(line, " /") && strings.HasSuffix(line, "\n") {
 			r.At = time.Unix(0, at)
+			if r.Read = made != 0; r.Read {
+				r.Made = time.Unix(0, made)
+			}
 			r.Path = filepath.Clean(line[strings.Index(line, "/") : len(line)-1])
 			c.Reads = append(c.Reads, r)
 		}
 	}
-	c.Reads = append(c.Reads, places.ReadSeen(workdir.State(dir)).Reads...)
+	isPython := fsutil.Lexists(filepath.Join(dir, runs.ProcessesFile))
+	for _, r := range places.ReadSeen(workdir.State(dir)).Reads {
+		r.Direct = !isPython && subpath.Within(r.Path, "/tmp") // the libraries with caches there are Python's
+		c.Reads = append(c.Reads, r)
+	}
 	slices.SortStableFunc(c.Reads, func(a, b places.Access) int { return a.At.Compare(b.At) })
 	return c
+}
+
+// programOf returns the scripts of a command, or else its program and module.
+func programOf(s *fsm.Spec) string {
+	words := cmdline.CommandWords(s)
+	scripts := slices.DeleteFunc(slices.Clone(words), func(word string) bool { return !cmdline.IsScript(word) && cmdline.LanguageOf(word) == "" })
+	if i := slices.Index(words, "-m"); len(scripts) == 0 {
+		scripts = words[:min(i+2, len(words))]
+	}
+	return strings.Join(scripts, " ")
+}
+
+// Trace records where an attempt has written, for the runs that may read it. Without that record, they
+// take the files for this machine's own.
+func (p *Preparer) Trace(ctx context.Context, a *fsm.Attempt, user *account.Account, ended bool) {
+	_, s := p.Replica.SpecOf(a.Token)
+	if s == nil || !s.ComparesReads(p.Replica.ID()) || s.Terminal.Borrowed {
+		return
+	}
+	c := p.Reads(a, s, user)
+	written := (&outputs.Hook{Node: p.Node}).WrittenOutside(a)
+	err := user.Try(func() error {
+		if ended {
+			c.Prune()
+		}
+		return c.Record(written)
+	})
+	if err != nil {
+		p.Logger.WarnContext(ctx, "failed to record the files outside a run directory", "token", a.Token.String(), "error", err)
+	}
 }

@@ -3,7 +3,6 @@ package datasets
 import (
 	"context"
 	"errors"
-	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -146,16 +145,4 @@ func (v *provision) placeCopy(ctx context.Context, in fsm.Input) (_ *dataset, er
 	}
 	v.Mounts = append(v.Mounts, mounts...)
 	return d, nil
-}
-
-// linkFile reports whether the path of a single file is a link into a view, which it creates if
-// nothing is there. Outside runs the link leads nowhere, whereas a mount point would stay behind as
-// an empty file that passes for the real one.
-func (v *provision) linkFile(d *dataset) bool {
-	to := filepath.Join(v.viewFor("file", []string{d.Path}), d.Sub)
-	if _, err := os.Lstat(d.Path); errors.Is(err, fs.ErrNotExist) && os.MkdirAll(filepath.Dir(d.Path), 0o755) == nil {
-		_ = os.Symlink(to, d.Path) // another run may have been faster
-	}
-	found, _ := os.Readlink(d.Path)
-	return found == to
 }

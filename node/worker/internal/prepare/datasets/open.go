@@ -174,7 +174,9 @@ func hasFiles(dir string) bool {
 }
 
 // privatePath returns the anchor of a dataset that cannot have its original path.
-func (v *provision) privatePath(d *dataset) string { return v.viewFor("dataset", []string{d.Tree}) }
+func (v *provision) privatePath(d *dataset) string {
+	return viewPath(v.h.Node, v.o.Job.Account, "dataset", []string{d.Tree})
+}
 
 // keepHubToken lets users stay signed in to a hub whose cache they have registered. The token lies
 // in that directory, but is in no version of it.

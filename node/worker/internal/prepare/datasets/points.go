@@ -14,11 +14,13 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/executor/lib/places"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 )
 
@@ -153,7 +155,7 @@ func (v *provision) placeBehind(link, dir string, points []point) error {
 			key = append(key, pt.linkTarget())
 		}
 	}
-	view := v.viewFor(filepath.Base(link), key)
+	view := viewPath(v.h.Node, v.o.Job.Account, filepath.Base(link), key)
 	v.Declare(places.Machine, view)
 	if err := v.fillView(view, dir, points); err != nil {
 		return err
@@ -161,10 +163,10 @@ func (v *provision) placeBehind(link, dir string, points []point) error {
 	return errors.Join(os.Remove(link), os.Symlink(view, link))
 }
 
-// viewFor returns the path of the view that key identifies.
-func (v *provision) viewFor(name string, key []string) string {
+// viewPath returns the path of the view that key identifies.
+func viewPath(n *hook.Node, user *account.Account, name string, key []string) string {
 	sum := sha256.Sum256([]byte(strings.Join(key, "\x00")))
-	return filepath.Join(v.h.Dirs.CacheFor(v.o.Job.Account), viewsDir, message.Clip(name, 40)+"-"+hex.EncodeToString(sum[:8]))
+	return filepath.Join(n.Dirs.CacheFor(user), viewsDir, message.Clip(name, 40)+"-"+hex.EncodeToString(sum[:8]))
 }
 
 // fillView makes view show the datasets, and the other entries of dir as links.

@@ -46,7 +46,7 @@ func (v *provision) provideWeights(all []*dataset) error {
 		for _, d := range caches {
 			key = append(key, d.Tree, d.anchor)
 		}
-		view := v.viewFor(library, key)
+		view := viewPath(v.h.Node, v.o.Job.Account, library, key)
 		env := hook.EnvMap(v.Apply(v.o.Job).Env)
 		if err := v.makeView(view, caches); err != nil {
 			return err

@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive/trees"
@@ -176,6 +177,8 @@ type Node struct {
 	Budget *diskbudget.Budget
 	// CheckMounts returns an error if a job of user cannot get the mounts. If nil, no job can.
 	CheckMounts func(ctx context.Context, user *account.Account, mounts []executor.Mount) error
+	// FileLinks guards the links to single files, which attempts share.
+	FileLinks sync.Mutex
 }
 
 // Trees provides the datasets and environment snapshots that this machine holds.

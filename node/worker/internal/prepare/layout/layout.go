@@ -96,6 +96,14 @@ func (l *Layout) DownloadsFor(a *account.Account) string {
 	return filepath.Join(l.CacheFor(a), ".downloads")
 }
 
+// TracesFor returns the directory that records where an account's runs have left files.
+func (l *Layout) TracesFor(a *account.Account) string {
+	if a == nil {
+		return filepath.Join(filepath.Dir(l.runs), "traces")
+	}
+	return filepath.Join(l.OwnDir(a.UID), "traces")
+}
+
 // SharedDirs returns DataDir, and each user's directories for downloads and home, if they exist.
 func (l *Layout) SharedDirs() []string {
 	dirs := []string{l.DataDir()}

@@ -24,6 +24,8 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node/internal/unlisted"
+	"github.com/deveronica/cvlab/node/worker/internal/outcome"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 )
 
@@ -54,8 +56,9 @@ type keeper struct {
 }
 
 // KeepSaves copies the checkpoints that an ended attempt has saved outside its run directory to
-// runs.OutsideDir, and records all its outside files for the next attempt. It can be repeated.
-func (h *Hook) KeepSaves(ctx context.Context, a *fsm.Attempt, user *account.Account, class fsm.Class) error {
+// runs.OutsideDir, and records all its outside files for the next attempt. It also copies the caches
+// that reads reveal, to be put back. It can be repeated.
+func (h *Hook) KeepSaves(ctx context.Context, a *fsm.Attempt, user *account.Account, class fsm.Class, reads unlisted.Check) error {
 	k := keeper{Hook: h, user: user, runDir: h.Dirs.RunDir(a.Experiment, a.Number)}
 	var found bool
 	if k.places, found = places.Read(workdir.State(k.runDir)); !found {
@@ -64,12 +67,25 @@ func (h *Hook) KeepSaves(ctx context.Context, a *fsm.Attempt, user *account.Acco
 	o := h.observe(a)
 	earlier := WrittenBefore(h.Node, a)
 	var units [][]*outsideFile
-	if len(o.writes)+len(earlier.Saves) > 0 {
-		if err := user.Do(func() { units = intoUnits(k.find(o, earlier)) }); err != nil {
+	var caches map[string][]*outsideFile
+	if len(o.writes)+len(earlier.Saves)+len(reads.Reads) > 0 {
+		find := func() {
+			created := reads.Created()
+			for _, name := range created {
+				if _, isSeen := o.writes[name]; !isSeen { // the hooks miss the writes of C libraries
+					o.writes[name] = places.Write{}
+				}
+			}
+			found := k.find(o, earlier)
+			units = intoUnits(found)
+			caches = cachesAmong(found, created, reads)
+		}
+		if err := user.Do(find); err != nil {
 			return err
 		}
 	}
-	files := slices.Concat(units...)
+	saved := slices.Concat(units...)
+	files := slices.Concat(saved, slices.Concat(slices.Collect(maps.Values(caches))...))
 	if len(files) == 0 && class == fsm.ClassCompleted {
 		return nil
 	}
@@ -81,9 +97,13 @@ func (h *Hook) KeepSaves(ctx context.Context, a *fsm.Attempt, user *account.Acco
 			err = backoff.Sleep(ctx, min(rivalDelay, time.Until(newest.modified.Add(rivalDelay))))
 		}
 		h.compareWithRivals(a, files, k.places.Made)
-		err = errors.Join(err, k.copyAll(ctx, units, class == fsm.ClassPaused))
+		more, written := toPutBack(caches, saved, reads)
+		err = errors.Join(err, k.copyAll(ctx, append(units, more...), class == fsm.ClassPaused))
+		if err == nil && len(written) > 0 {
+			err = h.Remark(a, func(r *outcome.Remarks) { r.Written = append(r.Written, written...) })
+		}
 	}
-	for _, f := range files {
+	for _, f := range saved {
 		if now.Saves[f.path] = f.modified; f.isShared {
 			now.Saves[f.path] = time.Time{} // no version is the run's
 		}
@@ -176,7 +196,7 @@ func intoUnits(files []*outsideFile) [][]*outsideFile {
 // continues from the others, and their copies would pile up.
 func (k keeper) copyAll(ctx context.Context, units [][]*outsideFile, isPaused bool) error {
 	target := filepath.Join(k.runDir, runs.OutsideDir)
-	if fsutil.Lexists(target) { // made by an earlier daemon
+	if len(units) == 0 || fsutil.Lexists(target) { // made by an earlier daemon
 		return nil
 	}
 	staged := filepath.Join(workdir.State(k.runDir), runs.OutsideDir)

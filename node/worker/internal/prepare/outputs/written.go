@@ -134,6 +134,16 @@ func (h *Hook) observe(a *fsm.Attempt) observed {
 	return o
 }
 
+// WrittenOutside returns the files that an attempt was seen to write outside its run directory, or
+// directories that contain them.
+func (h *Hook) WrittenOutside(a *fsm.Attempt) []string {
+	seen := places.ReadSeen(workdir.State(h.Dirs.RunDir(a.Experiment, a.Number)))
+	if !seen.Partial {
+		return seen.Paths
+	}
+	return slices.AppendSeq(seen.Paths, maps.Keys(h.observe(a).writes))
+}
+
 // isSave reports whether a file is a checkpoint of the training, and no download or cache. began is
 // the start of the attempt.
 func (o observed) isSave(f *outsideFile, began time.Time) bool {

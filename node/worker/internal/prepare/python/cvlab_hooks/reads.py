@@ -1,7 +1,8 @@
 """List the paths that a program uses besides its inputs, in runs.ReadsFile. See node/internal/unlisted.
 
-A line has the time, whether the path is absent, whether the program's own code has used it, and the
-path. Processes read each other's lines, so that a loader's new workers repeat none.
+A line has the time, whether the path is absent, whether the program's own code has used it, the
+change time of a file that it has opened or else 0, and the path. Processes read each other's lines, so
+that a loader's new workers repeat none.
 """
 
 import genericpath
@@ -25,7 +26,8 @@ STANDARD = os.path.dirname(os.__file__) + "/", os.path.dirname(__file__) + "/", 
 known = tuple(f"{path}/" for path in os.environ.get("CVLAB_KNOWN_PATHS", "").split("\n"))
 listing = process.beside_facts("-reads")
 offset = 0
-seen: "dict[str, bool]" = {"/": False}  # True for a listed path, and False for its ancestors
+ANCESTOR, TESTED, OPENED = range(3)
+seen: "dict[str, int]" = {"/": ANCESTOR}
 entries: "dict[str, int]" = {}
 
 
@@ -36,7 +38,7 @@ def admit(path: str) -> bool:
     directory, name = os.path.split(path)
     if len(seen) >= MAX_PATHS or entries.get(directory, 0) >= MAX_ENTRIES or not admit(directory):
         return False
-    seen[path] = False
+    seen[path] = ANCESTOR
     if not name.startswith(".") and directory != "/":
         entries[directory] = entries.get(directory, 0) + 1
     return True
@@ -52,32 +54,34 @@ def caller() -> str:
     return frame.f_code.co_filename if frame else STANDARD[0] + "-packages/"
 
 
-def add(path: str, source: str) -> None:
+def add(path: str, use: int, source: str) -> None:
     global offset
     fd = os.open(listing, os.O_RDWR | os.O_APPEND | os.O_CREAT, 0o644)
     try:
         start = offset
         lines = os.pread(fd, max(0, os.fstat(fd).st_size - start), start).rpartition(b"\n")[0]
         offset = start + len(lines)
-        for other in (line.split(" ", 3)[-1] for line in os.fsdecode(lines).split("\n")):
-            if other.startswith("/") and admit(other):
-                seen[other] = True
-        if not seen[path]:
-            seen[path] = True
+        for fields in (line.split(" ", 4) for line in os.fsdecode(lines).split("\n")):
+            if len(fields) == 5 and fields[4].startswith("/") and admit(fields[4]):
+                seen[fields[4]] = max(seen[fields[4]], TESTED if fields[1] == fields[3] == "0" else OPENED)
+        if seen[path] < use:
             is_absent, is_direct = not os.access(path, os.F_OK), "-packages/" not in source
-            os.write(fd, os.fsencode(f"{time.time_ns()} {is_absent:d} {is_direct:d} {path}\n"))
+            seen[path] = OPENED if is_absent else use
+            made = os.stat(path).st_ctime_ns if use == OPENED and not is_absent else 0
+            os.write(fd, os.fsencode(f"{time.time_ns()} {is_absent:d} {is_direct:d} {made} {path}\n"))
     finally:
         os.close(fd)
 
 
-def note(name: "Any", needs_direct: bool = False) -> None:
+def note(name: "Any", use: int, needs_direct: bool = False) -> None:
     try:
         path = "/" + os.path.abspath(os.fsdecode(name)).lstrip("/")
-        if seen.get(path) or f"{path}/".startswith(known) or "-packages/" in path or "\n" in path or path == listing:
+        is_new = seen.get(path, ANCESTOR) < use
+        if not is_new or f"{path}/".startswith(known) or "-packages/" in path or "\n" in path or path == listing:
             return
         source = caller() if admit(path) else ""
         if source and not (needs_direct and "-packages/" in source):
-            add(path, source)
+            add(path, use, source)
     except Exception:  # the program's own call reports a bad name
         pass
 
@@ -87,7 +91,7 @@ def audit(event: str, arguments: "Any") -> None:
     if event not in {"open", "os.listdir", "os.scandir"} or os is None or note is None:
         return
     if not isinstance(arguments[0], int) and (event != "open" or not arguments[2] & (os.O_WRONLY | os.O_CREAT)):
-        note(arguments[0] or ".")
+        note(arguments[0] or ".", OPENED if event == "open" else TESTED)
 
 
 def observe(owner: "Any", name: str) -> None:
@@ -97,7 +101,7 @@ def observe(owner: "Any", name: str) -> None:
     def test(*args: "Any", **kwargs: "Any") -> "Any":
         found = plain(*args, **kwargs)
         if args and note is not None:
-            note(args[0], needs_direct=found)
+            note(args[0], TESTED, needs_direct=found)
         return found
 
     replace(owner, name, test)

@@ -1,0 +1,197 @@
+package unlisted
+
+import (
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/executor/lib/atomicfile"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
+	"github.com/deveronica/cvlab/executor/lib/localdata"
+	"github.com/deveronica/cvlab/executor/lib/places"
+	"github.com/deveronica/cvlab/executor/lib/proc"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
+)
+
+const (
+	// clockSlack covers the granularity of file times.
+	clockSlack = 20 * time.Millisecond
+	// maxTrace limits what is read of a Trace, which its user can replace.
+	maxTrace = 16 << 20
+)
+
+// Trace says where an attempt has written outside its run directory. It stays on the machine as long
+// as those files do, also if the run is deleted. Its file is named after the attempt's start, and has
+// the time of the last update.
+type Trace struct {
+	Token   fsm.Token `json:"token"`
+	User    string    `json:"user"`
+	Program string    `json:"program"`
+	Code    string    `json:"code,omitempty"`
+	Paths   []string  `json:"paths"`
+}
+
+// Created returns the paths that the program's own code has looked for in vain, and that exist now.
+func (c Check) Created() (paths []string) {
+	mounts, _ := proc.Self.Mounts() // see Select
+	for _, r := range c.Reads {
+		if r.Absent && r.Direct && localdata.ServerOf(mounts, r.Path) == "" && fsutil.Exists(r.Path) {
+			paths = append(paths, r.Path)
+		}
+	}
+	return paths
+}
+
+// Record updates the attempt's Trace, given the paths that it was seen to write.
+func (c Check) Record(written []string) error {
+	direct := map[string]bool{}
+	for _, r := range c.Reads {
+		if r.Direct {
+			direct[filepath.Dir(r.Path)] = true
+		}
+	}
+	t := c.Self
+	t.Paths = slices.DeleteFunc(slices.Concat(written, c.Created()), func(path string) bool {
+		isDirect := direct[path] || direct[filepath.Dir(path)]
+		return !isInView(path) && (isIn(path, c.Known) && !subpath.Within(path, c.Home) || !c.mayBeData(c.AtOrigin(path), isDirect))
+	})
+	if len(t.Paths) == 0 {
+		return nil
+	}
+	text, err := json.Marshal(t)
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(c.Traces, 0o700); err != nil {
+		return err
+	}
+	return atomicfile.WriteCached(filepath.Join(c.Traces, fmt.Sprintf("%d-%s", c.Began.UnixNano(), t.Token)), text, 0o600)
+}
+
+// Prune examines a few traces, and deletes those whose files are gone or have been rewritten.
+func (c Check) Prune() {
+	all := c.history().traces()
+	for range min(len(all), 4) {
+		t := all[rand.N(len(all))]
+		remains := func(path string) bool {
+			made, _, exists := madeAt(path)
+			return exists && made.Before(t.until)
+		}
+		if !slices.ContainsFunc(t.read().Paths, remains) {
+			_ = os.Remove(t.file) // another attempt may have been faster
+		}
+	}
+}
+
+// history reads the traces of a machine when they are needed.
+type history struct {
+	Check
+	traces func() []storedTrace // the newest first
+}
+
+type storedTrace struct {
+	file         string
+	began, until time.Time
+	read         func() Trace
+}
+
+func (c Check) history() history {
+	return history{c, sync.OnceValue(func() (all []storedTrace) {
+		entries, _ := os.ReadDir(c.Traces) // the first trace creates it
+		for _, e := range slices.Backward(entries) {
+			var began int64
+			_, nameErr := fmt.Sscanf(e.Name(), "%d-", &began)
+			info, err := e.Info()
+			if err != nil || nameErr != nil {
+				continue
+			}
+			file := filepath.Join(c.Traces, e.Name())
+			read := sync.OnceValue(func() (t Trace) {
+				if text, err := fsutil.ReadHead(file, unix.O_NONBLOCK, maxTrace); err == nil {
+					_ = json.Unmarshal(text, &t) // a power cut may have emptied it
+				}
+				return t
+			})
+			all = append(all, storedTrace{file, time.Unix(0, began).Add(-clockSlack), info.ModTime().Add(clockSlack), read})
+		}
+		return all
+	})}
+}
+
+// writer returns the Trace of the user's attempt that has written a file at a time.
+func (h history) writer(path string, written time.Time) (Trace, bool) {
+	real, _ := filepath.EvalSymlinks(path) // as the supervisor reports it
+	for _, stored := range h.traces() {
+		if written.Before(stored.began) || written.After(stored.until) {
+			continue
+		}
+		if t := stored.read(); t.User == h.Self.User && (isIn(path, t.Paths) || isIn(real, t.Paths)) {
+			return t, true
+		}
+	}
+	return Trace{}, false
+}
+
+// judge returns Use.Leftover and Use.Tainted for the version of a file that was made at a time. What
+// another program has written is an input, unless it is optional.
+func (h history) judge(path string, made time.Time, isOptional bool) (isLeftover, isTainted bool) {
+	t, found := h.writer(path, made)
+	if !found || !made.Before(h.Began) || (t.Program != h.Self.Program && !isOptional) {
+		return false, false
+	}
+	a := h.State(t.Token)
+	if a != nil && a.Discarded() {
+		return true, true
+	}
+	// Runs that a shell's loop has submitted share a cache, like those of a sweep.
+	isSibling := a != nil && t.Code == h.Self.Code && (a.Open() || a.EndedAt.After(h.Since))
+	return made.Before(h.Since) && !isSibling, false
+}
+
+// SetAside renames a file that no copy can hide, and returns the new name. It returns "" if the file
+// is gone, or has been replaced by a run that is still valid. It reports false if the file must stay,
+// because no run has created it.
+func (c Check) SetAside(u Use) (aside string, ok bool) {
+	path := c.Local(u.Path, u)
+	var st unix.Statx_t
+	if unix.Statx(unix.AT_FDCWD, path, 0, unix.STATX_BTIME, &st) != nil {
+		return "", true
+	}
+	born := time.Unix(st.Btime.Sec, int64(st.Btime.Nsec))
+	t, found := c.history().writer(path, born)
+	switch {
+	case found && t.Token == c.Self.Token, u.Created:
+	case born.After(c.Began):
+		return "", true
+	case !found:
+		return "", false
+	}
+	aside = fmt.Sprintf("%s.discarded-%d-%d", path, c.Attempt.Experiment, c.Attempt.Number)
+	if os.Rename(path, aside) != nil {
+		return "", true // the run fails in the end, unless it starts elsewhere
+	}
+	return aside, true
+}
+
+// IsCommon reports whether a directory holds too much else to follow a run, like a home or /tmp.
+func IsCommon(dir, home string) bool {
+	isDisk := filepath.Dir(dir) == "/"
+	isSettings := slices.Contains([]string{".cache", ".config", ".local"}, filepath.Base(dir))
+	return isDisk || isSettings || localdata.IsGeneral(dir, home)
+}
+
+// Returns reports whether a file may be put back from a directory that IsCommon. It becomes a result
+// on the way, so it must not be private.
+func (c Check) Returns(path string) bool {
+	info, err := os.Stat(path)
+	isByProduct := places.IsHousekeeping(path) || places.IsCode(path) || localdata.IsVolatile(path)
+	return err == nil && info.Mode()&0o044 != 0 && !isByProduct && localdata.IsUsersFile(path, c.Home) && !localdata.HasCredentials(path)
+}
