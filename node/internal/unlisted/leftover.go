@@ -76,17 +76,23 @@ func (c Check) Record(written []string) error {
 	return atomicfile.WriteCached(filepath.Join(c.Traces, fmt.Sprintf("%d-%s", c.Began.UnixNano(), t.Token)), text, 0o600)
 }
 
-// Prune examines a few traces, and deletes those whose files are gone or have been rewritten.
-func (c Check) Prune() {
+// Prune examines a few traces, and retires those whose files are gone or have been rewritten. It deletes
+// them later, because an attempt that has read such a file may not have been judged yet.
+func (c Check) Prune(now time.Time) {
+	const retired, grace = ".retired", time.Hour
 	all := c.history().traces()
-	for range min(len(all), 4) {
+	for range min(len(all), 8) {
 		t := all[rand.N(len(all))]
 		remains := func(path string) bool {
 			made, _, exists := madeAt(path)
 			return exists && made.Before(t.until)
 		}
-		if !slices.ContainsFunc(t.read().Paths, remains) {
-			_ = os.Remove(t.file) // another attempt may have been faster
+		// Another attempt may be faster, so errors mean nothing.
+		switch renamed, _, _ := madeAt(t.file); {
+		case filepath.Ext(t.file) != retired && !slices.ContainsFunc(t.read().Paths, remains):
+			_ = os.Rename(t.file, t.file+retired)
+		case filepath.Ext(t.file) == retired && now.Sub(renamed) > grace:
+			_ = os.Remove(t.file)
 		}
 	}
 }

@@ -87,12 +87,17 @@ func TestOnlyWhatARunHasCreatedIsSetAside(t *testing.T) {
 	if aside, ok := c.SetAside(Use{Path: c.Home + "/own.npy"}); ok {
 		t.Errorf("the machine's own file is now %q", aside)
 	}
-	c.Prune()
+	c.Prune(time.Now())
 	aside, _ := c.SetAside(Use{Path: file})
 	if text, err := os.ReadFile(aside); string(text) != "x.npy" {
 		t.Errorf("%q has %q: %v", aside, text, err)
 	}
-	c.Prune()
+	c.Prune(time.Now())
+	c.Prune(time.Now())
+	if uses := c.Select(); len(uses) != 1 {
+		t.Errorf("an attempt that has read the file has the uses %+v", uses)
+	}
+	c.Prune(time.Now().Add(24 * time.Hour))
 	if left, _ := os.ReadDir(c.Traces); len(left) > 0 {
 		t.Errorf("%v has outlived its files", left)
 	}

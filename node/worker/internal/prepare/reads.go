@@ -127,7 +127,7 @@ func (p *Preparer) Trace(ctx context.Context, a *fsm.Attempt, user *account.Acco
 	written := (&outputs.Hook{Node: p.Node}).WrittenOutside(a)
 	err := user.Try(func() error {
 		if ended {
-			c.Prune()
+			c.Prune(time.Now())
 		}
 		return c.Record(written)
 	})
