@@ -12,7 +12,7 @@ type Access struct {
 	At   time.Time `json:"at"`
 	// Absent is set if nothing was there.
 	Absent bool `json:"absent,omitempty"`
-	// Direct is set if the program's own code has used it, and not a library.
+	// Direct is set if the program's own code has named it, and not a library.
 	Direct bool `json:"direct,omitempty"`
 	// Made is the change time of a file that it has opened, and Read is set if that was for reading.
 	Made time.Time `json:"made,omitzero"`

@@ -187,7 +187,7 @@ func isSmall(dir string) bool { return sizeOf(dir, maxSmall) <= maxSmall }
 // lacksOthersIn reports whether a run has read data in a directory that only its machine has.
 func (q Question) lacksOthersIn(dir string) bool {
 	return slices.ContainsFunc(q.Uses, func(u Use) bool {
-		if u.Absent || u.Dir || u.Leftover || !subpath.Within(u.Path, dir) {
+		if u.Absent || u.Dir || u.ByRun || !subpath.Within(u.Path, dir) {
 			return false
 		}
 		_, _, exists := madeAt(u.Path)

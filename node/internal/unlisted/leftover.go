@@ -63,7 +63,7 @@ func (c Check) Record(written []string) error {
 		isDirect := direct[path] || direct[filepath.Dir(path)]
 		return !isInView(path) && (isIn(path, c.Known) && !subpath.Within(path, c.Home) || !c.mayBeData(c.AtOrigin(path), isDirect))
 	})
-	if len(t.Paths) == 0 {
+	if t.Paths = slices.Compact(slices.Sorted(slices.Values(t.Paths))); len(t.Paths) == 0 {
 		return nil
 	}
 	text, err := json.Marshal(t)
@@ -146,20 +146,15 @@ func (h history) writer(path string, written time.Time) (Trace, bool) {
 	return Trace{}, false
 }
 
-// judge returns Use.Leftover and Use.Tainted for the version of a file that was made at a time. What
-// another program has written is an input, unless it is optional.
-func (h history) judge(path string, made time.Time, isOptional bool) (isLeftover, isTainted bool) {
-	t, found := h.writer(path, made)
-	if !found || !made.Before(h.Began) || (t.Program != h.Self.Program && !isOptional) {
-		return false, false
-	}
-	a := h.State(t.Token)
-	if a != nil && a.Discarded() {
+// judge returns Use.Leftover and Use.Tainted for a file that an attempt has made at a time.
+func (c Check) judge(writer Trace, made time.Time) (isLeftover, isTainted bool) {
+	a := c.State(writer.Token)
+	if a != nil && a.Discarded() && made.Before(c.Began) {
 		return true, true
 	}
 	// Runs that a shell's loop has submitted share a cache, like those of a sweep.
-	isSibling := a != nil && t.Code == h.Self.Code && (a.Open() || a.EndedAt.After(h.Since))
-	return made.Before(h.Since) && !isSibling, false
+	isSibling := a != nil && writer.Code == c.Self.Code && (a.Open() || a.EndedAt.After(c.Since))
+	return made.Before(c.Since) && !isSibling, false
 }
 
 // SetAside renames a file that no copy can hide, and returns the new name. It returns "" if the file

@@ -3,6 +3,7 @@ package unlisted
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -40,6 +41,7 @@ func TestLeftovers(t *testing.T) {
 	}{
 		"of a deleted run":      {func(*Check) {}, true},
 		"moved meanwhile":       {func(c *Check) { _ = os.Remove(c.Reads[0].Path) }, true},
+		"opened and then read":  {func(c *Check) { c.Reads = slices.Insert(c.Reads, 0, places.Access{Path: c.Reads[0].Path}) }, true},
 		"of a running sibling":  {running, false},
 		"of running older code": {func(c *Check) { running(c); c.Self.Code = "b" }, true},
 		"after the submission":  {func(c *Check) { c.Since = time.Time{} }, false},
@@ -57,7 +59,7 @@ func TestLeftovers(t *testing.T) {
 			c, _ := afterWriter(t)
 			tt.change(&c)
 			uses := c.Select()
-			if got := len(uses) > 0 && uses[0].Leftover; got != tt.want {
+			if got := len(uses) == 1 && uses[0].Leftover; got != tt.want {
 				t.Errorf("got %+v, want Leftover to be %t", uses, tt.want)
 			}
 		})
@@ -70,11 +72,12 @@ func TestALeftoverIsHiddenOrSetAside(t *testing.T) {
 		".cache/x.npy":       "",
 		"feats/x.npy":        "feats",
 		"results/feats.json": "results",
-		// The examples of transformers resume from their output directory.
+		// run_clm.py of transformers 4 resumes from its output directory.
 		"test-clm/checkpoint-500/model.safetensors": "test-clm",
 	} {
 		q := Question{Home: t.TempDir()}
-		q.Uses = []Use{{Path: filepath.Join(q.Home, leftover), Leftover: true, Read: true}}
+		q.Uses = []Use{{Path: filepath.Join(q.Home, leftover), ByRun: true, Leftover: true, Read: true}}
+		q.Uses = append(q.Uses, Use{Path: q.Uses[0].Path + ".json", ByRun: true}) // its glob tests each file
 		chosen := q.Choose()
 		if got := relative(q.Home, chosen.Follow); got != want || (len(chosen.Aside) == 1) != (want == "") {
 			t.Errorf("%s: got %+v, want %q", leftover, chosen, want)

@@ -75,7 +75,9 @@ type Use struct {
 	Read bool `json:"read,omitempty"`
 	// Created is set if the run has then written the file itself.
 	Created bool `json:"created,omitempty"`
-	// Leftover is set if an earlier run has written it, and Tainted if that had read the wrong data.
+	// ByRun is set if a run has written it, Leftover if this one should not depend on that, and Tainted if
+	// that one had read the wrong data.
+	ByRun    bool `json:"by_run,omitempty"`
 	Leftover bool `json:"leftover,omitempty"`
 	Tainted  bool `json:"tainted,omitempty"`
 	// Dir is set for a directory of the run's machine.
@@ -106,9 +108,15 @@ func (c Check) Select() (uses []Use) {
 		made, isDir, exists := madeAt(r.Path)
 		use.Dir = isDir
 		use.Read = r.Read && !isDir
-		if isFound := !r.Absent && !isDir && (r.Read || tested[r.Path]); isFound {
-			// The file may have been replaced since.
-			use.Leftover, use.Tainted = history.judge(r.Path, cmp.Or(r.Made, made), tested[r.Path] && !looksLikeOutput(use.Path, c.OriginHome))
+		if !r.Absent && !isDir {
+			version := cmp.Or(r.Made, made) // the file may have been replaced since
+			var writer Trace
+			writer, use.ByRun = history.writer(r.Path, version)
+			// What another program has written is an input, unless this one can do without it.
+			isOwn := writer.Program == c.Self.Program || (tested[r.Path] && !looksLikeOutput(use.Path, c.OriginHome))
+			if use.ByRun && isOwn && (r.Read || tested[r.Path]) {
+				use.Leftover, use.Tainted = c.judge(writer, version)
+			}
 		}
 		switch {
 		case r.Absent && !exists:
@@ -121,12 +129,31 @@ func (c Check) Select() (uses []Use) {
 		}
 		uses = append(uses, use)
 	}
+	uses = merged(uses)
 	// A program also lists the directories into which it writes.
 	all := slices.Clone(uses)
 	return slices.DeleteFunc(uses, func(u Use) bool {
 		isReadBelow := func(o Use) bool { return !o.Dir && subpath.Within(o.Path, u.Path) }
 		return u.Dir && u.Age >= earlyTime && !slices.ContainsFunc(all, isReadBelow)
 	})
+}
+
+// merged returns the first use of each path, with what the later ones add.
+func merged(uses []Use) (first []Use) {
+	index := map[string]int{}
+	for _, u := range uses {
+		i, isRepeated := index[u.Path]
+		if !isRepeated {
+			index[u.Path] = len(first)
+			first = append(first, u)
+			continue
+		}
+		first[i].Read = first[i].Read || u.Read
+		first[i].ByRun = first[i].ByRun || u.ByRun
+		first[i].Leftover = first[i].Leftover || u.Leftover
+		first[i].Tainted = first[i].Tainted || u.Tainted
+	}
+	return first
 }
 
 // AtOrigin returns the submitting machine's path for one of the run.
@@ -166,9 +193,10 @@ func (c Check) mayBeData(path string, isDirect bool) bool {
 	rest = "/" + strings.TrimPrefix(rest, "/")
 	isOfLibraries := strings.Contains(rest, "/.") || (!isInHome && isIn(rest, []string{"/tmp", "/var", "/opt", "/snap", "/nix", "/dev/shm"}))
 	isCalledData := slices.ContainsFunc(strings.Split(rest, "/"), codepath.IsDataName) && !isIn(rest, []string{"/.cache", "/.local"})
+	isLoose := slices.Contains([]string{"/tmp", "/var/tmp", "/dev/shm", "/.cache"}, filepath.Dir(rest)) && filepath.Ext(rest) != ""
 	// The examples of transformers save below /tmp, and resume from there.
-	isOfProgram := !isInHome && subpath.Within(path, "/tmp") && (filepath.Dir(path) == "/tmp" || saves.IsNamedSave(path))
-	return isDirect || !isOfLibraries || isCalledData || isOfProgram
+	isSave := subpath.Within(rest, "/tmp") && saves.IsNamedSave(rest)
+	return isDirect || !isOfLibraries || isCalledData || isLoose || isSave
 }
 
 // isSoftware is like localdata.IsSoftware, but also recognizes other installations, such as CUDA's.

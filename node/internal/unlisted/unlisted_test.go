@@ -83,7 +83,7 @@ func TestChoose(t *testing.T) {
 
 func TestACacheDoesNotHideDataThatOnlyAnotherMachineHas(t *testing.T) {
 	q := Question{Home: t.TempDir()}
-	q.Uses = []Use{{Path: q.Home + "/pets/index.npy", Leftover: true}, {Path: q.Home + "/pets/1.jpg"}}
+	q.Uses = []Use{{Path: q.Home + "/pets/index.npy", ByRun: true, Leftover: true}, {Path: q.Home + "/pets/1.jpg"}}
 	if got := relative(q.Home, q.Choose().Follow); got != "" {
 		t.Errorf("got %q, want nothing", got)
 	}

@@ -97,7 +97,7 @@ func (p *Preparer) Reads(a *fsm.Attempt, s *fsm.Spec, user *account.Account) unl
 			c.Reads = append(c.Reads, r)
 		}
 	}
-	isPython := fsutil.Lexists(filepath.Join(dir, runs.ProcessesFile))
+	isPython := len(text) > 0
 	for _, r := range places.ReadSeen(workdir.State(dir)).Reads {
 		r.Direct = !isPython && subpath.Within(r.Path, "/tmp") // the libraries with caches there are Python's
 		c.Reads = append(c.Reads, r)

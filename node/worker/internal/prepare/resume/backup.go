@@ -17,6 +17,7 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/diskbudget"
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/node/internal/resume"
@@ -32,6 +33,9 @@ func (h *Hook) backUp(ctx context.Context, o hook.Request, v fsm.View, x *fsm.Ad
 		return nil
 	}
 	risk.Found = h.findOutside(ctx, o, risk, found, outputs.WrittenBefore(h.Node, &o.Attempt), res)
+	risk.Found = slices.DeleteFunc(risk.Found, func(f resume.File) bool { // a copy hides them from the attempt
+		return slices.ContainsFunc(o.Spec.Inputs, func(in fsm.Input) bool { return in.IsCopy() && in.Sub == "" && subpath.Within(f.Path, in.Path) })
+	})
 	expectsResume := risk.Resumes || via(x) != "" || res.Resumed != nil
 	return h.copyAll(ctx, o, found.AtRisk(&res.inherited.facts, risk), expectsResume, res)
 }

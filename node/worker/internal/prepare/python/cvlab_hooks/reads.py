@@ -1,6 +1,6 @@
 """List the paths that a program uses besides its inputs, in runs.ReadsFile. See node/internal/unlisted.
 
-A line has the time, whether the path is absent, whether the program's own code has used it, the
+A line has the time, whether the path is absent, whether the program's own code has named it, the
 change time of a file that it has opened or else 0, and the path. Processes read each other's lines, so
 that a loader's new workers repeat none.
 """
@@ -44,17 +44,37 @@ def admit(path: str) -> bool:
     return True
 
 
-def caller() -> str:
-    """Return the nearest source outside the standard library, or "" during the search for a module."""
-    frame: Any = sys._getframe()
-    while frame and frame.f_code.co_filename.startswith(STANDARD) and "-packages/" not in frame.f_code.co_filename:
+def caller() -> "Any":
+    """Return the nearest frame outside the standard library, or None during the search for a module."""
+    frame = sys._getframe()
+    while frame.f_back and is_standard(frame):
         if frame.f_code.co_filename.startswith("<frozen importlib"):
-            return ""
+            return None
         frame = frame.f_back
-    return frame.f_code.co_filename if frame else STANDARD[0] + "-packages/"
+    return frame
 
 
-def add(path: str, use: int, source: str) -> None:
+def is_standard(frame: "Any") -> bool:
+    return bool(frame.f_code.co_filename.startswith(STANDARD)) and "-packages/" not in frame.f_code.co_filename
+
+
+def is_own(frame: "Any") -> bool:
+    return not is_standard(frame) and "-packages/" not in frame.f_code.co_filename
+
+
+def is_named(path: str, frame: "Any") -> bool:
+    """Report whether the program uses a path itself, or has passed it to a function such as numpy.load."""
+    if is_own(frame):
+        return True
+    while frame.f_back and not is_own(frame.f_back):
+        frame = frame.f_back
+    code = frame.f_code
+    first = [frame.f_locals.get(name) for name in code.co_varnames[: min(code.co_argcount, 2)]]
+    names = [os.fspath(value) for value in first if issubclass(type(value), (str, os.PathLike))]
+    return any(os.path.abspath(os.path.expanduser(name)) == path for name in names)
+
+
+def add(path: str, use: int, is_direct: bool) -> None:
     global offset
     fd = os.open(listing, os.O_RDWR | os.O_APPEND | os.O_CREAT, 0o644)
     try:
@@ -65,7 +85,7 @@ def add(path: str, use: int, source: str) -> None:
             if len(fields) == 5 and fields[4].startswith("/") and admit(fields[4]):
                 seen[fields[4]] = max(seen[fields[4]], TESTED if fields[1] == fields[3] == "0" else OPENED)
         if seen[path] < use:
-            is_absent, is_direct = not os.access(path, os.F_OK), "-packages/" not in source
+            is_absent = not os.access(path, os.F_OK)
             seen[path] = OPENED if is_absent else use
             made = os.stat(path).st_ctime_ns if use == OPENED and not is_absent else 0
             os.write(fd, os.fsencode(f"{time.time_ns()} {is_absent:d} {is_direct:d} {made} {path}\n"))
@@ -79,9 +99,9 @@ def note(name: "Any", use: int, needs_direct: bool = False) -> None:
         is_new = seen.get(path, ANCESTOR) < use
         if not is_new or f"{path}/".startswith(known) or "-packages/" in path or "\n" in path or path == listing:
             return
-        source = caller() if admit(path) else ""
-        if source and not (needs_direct and "-packages/" in source):
-            add(path, use, source)
+        frame = caller() if admit(path) else None
+        if frame and (is_own(frame) or not needs_direct):
+            add(path, use, is_named(path, frame))
     except Exception:  # the program's own call reports a bad name
         pass
 
