@@ -44,7 +44,7 @@ func (w *Worker) orUnlisted(ctx context.Context, token fsm.Token, t *task, o out
 	}
 	c.Failed = o.Class == fsm.ClassUserError
 	if o.Missing != "" {
-		c.Reads = append(c.Reads, places.Access{Path: o.Missing, At: time.Now(), Absent: true, Direct: true})
+		c.Reads = append(c.Reads, places.Access{Path: o.Missing, At: time.Now(), Absent: true, Source: places.Named})
 	}
 	verdict, _ := w.judgeReads(ctx, t, c) // it is logged
 	a, s := w.replica.SpecOf(token)

@@ -11,10 +11,19 @@ type Access struct {
 	Path string    `json:"path"`
 	At   time.Time `json:"at"`
 	// Absent is set if nothing was there.
-	Absent bool `json:"absent,omitempty"`
-	// Direct is set if the program's own code has named it, and not a library.
-	Direct bool `json:"direct,omitempty"`
+	Absent bool   `json:"absent,omitempty"`
+	Source Source `json:"source,omitempty"`
 	// Made is the change time of a file that it has opened, and Read is set if that was for reading.
 	Made time.Time `json:"made,omitzero"`
 	Read bool      `json:"read,omitempty"`
 }
+
+// Source says who has chosen a path.
+type Source int
+
+// The values of Source.
+const (
+	Library    Source = iota // or it is unknown
+	BelowNamed               // a library, in a directory that the program has passed to it
+	Named                    // the program's own code
+)

@@ -43,7 +43,7 @@ type Trace struct {
 func (c Check) Created() (paths []string) {
 	mounts, _ := proc.Self.Mounts() // see Select
 	for _, r := range c.Reads {
-		if r.Absent && r.Direct && localdata.ServerOf(mounts, r.Path) == "" && fsutil.Exists(r.Path) {
+		if r.Absent && r.Source == places.Named && localdata.ServerOf(mounts, r.Path) == "" && fsutil.Exists(r.Path) {
 			paths = append(paths, r.Path)
 		}
 	}
@@ -52,16 +52,16 @@ func (c Check) Created() (paths []string) {
 
 // Record updates the attempt's Trace, given the paths that it was seen to write.
 func (c Check) Record(written []string) error {
-	direct := map[string]bool{}
+	chosen := map[string]bool{}
 	for _, r := range c.Reads {
-		if r.Direct {
-			direct[filepath.Dir(r.Path)] = true
+		if r.Source != places.Library {
+			chosen[filepath.Dir(r.Path)] = true
 		}
 	}
 	t := c.Self
 	t.Paths = slices.DeleteFunc(slices.Concat(written, c.Created()), func(path string) bool {
-		isDirect := direct[path] || direct[filepath.Dir(path)]
-		return !isInView(path) && (isIn(path, c.Known) && !subpath.Within(path, c.Home) || !c.mayBeData(c.AtOrigin(path), isDirect))
+		isChosen := chosen[path] || chosen[filepath.Dir(path)]
+		return !isInView(path) && (isIn(path, c.Known) && !subpath.Within(path, c.Home) || !c.mayBeData(c.AtOrigin(path), isChosen))
 	})
 	if t.Paths = slices.Compact(slices.Sorted(slices.Values(t.Paths))); len(t.Paths) == 0 {
 		return nil

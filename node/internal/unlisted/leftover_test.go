@@ -49,7 +49,7 @@ func TestLeftovers(t *testing.T) {
 		"of another program":    {func(c *Check) { c.Self.Program = "eval.py" }, false},
 		"optional for another program": {func(c *Check) {
 			c.Self.Program = "eval.py"
-			c.Reads = append(c.Reads, places.Access{Path: c.Reads[0].Path, Direct: true})
+			c.Reads = append(c.Reads, places.Access{Path: c.Reads[0].Path, Source: places.Named})
 		}, true},
 		"opened for writing": {func(c *Check) { c.Reads[0].Read = false }, false},
 		"the machine's own":  {func(c *Check) { c.Reads[0].Path = c.Home + "/own.npy" }, false},

@@ -90,14 +90,16 @@ type Use struct {
 func (c Check) Select() (uses []Use) {
 	mounts, _ := proc.Self.Mounts() // without them, nothing is known to be shared
 	tested := map[string]bool{}     // by the program's own code, which may thus do without it
+	chosen := map[string]bool{}
 	for _, r := range c.Reads {
-		tested[r.Path] = tested[r.Path] || (r.Direct && r.Made.IsZero())
+		tested[r.Path] = tested[r.Path] || (r.Source == places.Named && r.Made.IsZero())
+		chosen[r.Path] = chosen[r.Path] || r.Source != places.Library
 	}
 	history := c.history()
 	for _, r := range c.Reads {
 		use := Use{Path: c.AtOrigin(r.Path), Absent: r.Absent, Age: r.At.Sub(c.Began)}
 		use.Moved = use.Path != r.Path
-		if !filepath.IsAbs(r.Path) || isIn(use.Path, c.Known) || !c.mayBeData(use.Path, r.Direct || tested[r.Path]) || localdata.ServerOf(mounts, r.Path) != "" {
+		if !filepath.IsAbs(r.Path) || isIn(use.Path, c.Known) || !c.mayBeData(use.Path, chosen[r.Path]) || localdata.ServerOf(mounts, r.Path) != "" {
 			continue
 		}
 		real, err := filepath.EvalSymlinks(r.Path)
@@ -121,7 +123,7 @@ func (c Check) Select() (uses []Use) {
 		switch {
 		case r.Absent && !exists:
 			use.Needed = c.Failed
-		case r.Absent && r.Direct && !isDir && use.Age < earlyTime:
+		case r.Absent && r.Source == places.Named && !isDir && use.Age < earlyTime:
 			use.Created = true
 		case use.Leftover:
 		case r.Absent || !exists || !made.Before(c.Since):
@@ -181,8 +183,8 @@ func isIn(path string, dirs []string) bool {
 func isInView(real string) bool { return strings.Contains(real, "/.views/file-") }
 
 // mayBeData leaves out code, and what libraries keep in hidden, temporary and system directories
-// without calling it data.
-func (c Check) mayBeData(path string, isDirect bool) bool {
+// without calling it data. isChosen is set if the program has led them there.
+func (c Check) mayBeData(path string, isChosen bool) bool {
 	if places.IsHousekeeping(path) || places.IsCode(path) || localdata.IsVolatile(path) {
 		return false
 	}
@@ -196,7 +198,7 @@ func (c Check) mayBeData(path string, isDirect bool) bool {
 	isLoose := slices.Contains([]string{"/tmp", "/var/tmp", "/dev/shm", "/.cache"}, filepath.Dir(rest)) && filepath.Ext(rest) != ""
 	// The examples of transformers save below /tmp, and resume from there.
 	isSave := subpath.Within(rest, "/tmp") && saves.IsNamedSave(rest)
-	return isDirect || !isOfLibraries || isCalledData || isLoose || isSave
+	return isChosen || !isOfLibraries || isCalledData || isLoose || isSave
 }
 
 // isSoftware is like localdata.IsSoftware, but also recognizes other installations, such as CUDA's.

@@ -101,7 +101,7 @@ func TestSelect(t *testing.T) {
 		{Path: "given/1.jpg"},
 		{Path: "lib.py"},
 		{Path: ".cache/torch/a.pth"},
-		{Path: ".cache/mine/a.npy", Direct: true},
+		{Path: ".cache/mine/a.npy", Source: places.Named},
 		{Path: "made.json", Absent: true, At: late},
 		{Path: "plots", At: late},
 		{Path: "pets", At: late},

@@ -88,7 +88,7 @@ func (p *Preparer) Reads(a *fsm.Attempt, s *fsm.Spec, user *account.Account) unl
 	for line := range strings.Lines(string(text)) {
 		var at, made int64
 		var r places.Access
-		if _, err := fmt.Sscan(line, &at, &r.Absent, &r.Direct, &made); err == nil && strings.Contains(line, " /") && strings.HasSuffix(line, "\n") {
+		if _, err := fmt.Sscan(line, &at, &r.Absent, &r.Source, &made); err == nil && strings.Contains(line, " /") && strings.HasSuffix(line, "\n") {
 			r.At = time.Unix(0, at)
 			if r.Read = made != 0; r.Read {
 				r.Made = time.Unix(0, made)
@@ -99,7 +99,9 @@ func (p *Preparer) Reads(a *fsm.Attempt, s *fsm.Spec, user *account.Account) unl
 	}
 	isPython := len(text) > 0
 	for _, r := range places.ReadSeen(workdir.State(dir)).Reads {
-		r.Direct = !isPython && subpath.Within(r.Path, "/tmp") // the libraries with caches there are Python's
+		if !isPython && subpath.Within(r.Path, "/tmp") { // the libraries with caches there are Python's
+			r.Source = places.BelowNamed
+		}
 		c.Reads = append(c.Reads, r)
 	}
 	slices.SortStableFunc(c.Reads, func(a, b places.Access) int { return a.At.Compare(b.At) })

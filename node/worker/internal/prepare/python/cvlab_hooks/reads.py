@@ -1,8 +1,8 @@
 """List the paths that a program uses besides its inputs, in runs.ReadsFile. See node/internal/unlisted.
 
-A line has the time, whether the path is absent, whether the program's own code has named it, the
-change time of a file that it has opened or else 0, and the path. Processes read each other's lines, so
-that a loader's new workers repeat none.
+A line has the time, whether the path is absent, its places.Source, the change time of a file that the
+program has opened or else 0, and the path. Processes read each other's lines, so that a loader's new
+workers repeat none.
 """
 
 import genericpath
@@ -26,6 +26,7 @@ STANDARD = os.path.dirname(os.__file__) + "/", os.path.dirname(__file__) + "/", 
 known = tuple(f"{path}/" for path in os.environ.get("CVLAB_KNOWN_PATHS", "").split("\n"))
 listing = process.beside_facts("-reads")
 offset = 0
+LIBRARY, BELOW_NAMED, NAMED = range(3)
 ANCESTOR, TESTED, OPENED = range(3)
 seen: "dict[str, int]" = {"/": ANCESTOR}
 entries: "dict[str, int]" = {}
@@ -62,19 +63,20 @@ def is_own(frame: "Any") -> bool:
     return not is_standard(frame) and "-packages/" not in frame.f_code.co_filename
 
 
-def is_named(path: str, frame: "Any") -> bool:
-    """Report whether the program uses a path itself, or has passed it to a function such as numpy.load."""
+def source_of(path: str, frame: "Any") -> int:
+    """Look for a path among the arguments with which the program has called a library."""
     if is_own(frame):
-        return True
+        return NAMED
     while frame.f_back and not is_own(frame.f_back):
         frame = frame.f_back
-    code = frame.f_code
-    first = [frame.f_locals.get(name) for name in code.co_varnames[: min(code.co_argcount, 2)]]
-    names = [os.fspath(value) for value in first if issubclass(type(value), (str, os.PathLike))]
-    return any(os.path.abspath(os.path.expanduser(name)) == path for name in names)
+    values = [frame.f_locals.get(name) for name in frame.f_code.co_varnames[: frame.f_code.co_argcount]]
+    names = [os.path.expanduser(value) for value in values if issubclass(type(value), (str, os.PathLike))]
+    names = [os.path.abspath(name) for name in names if "/" in name]
+    is_below = any(path.startswith(name + "/") for name in names)
+    return NAMED if path in names else BELOW_NAMED if is_below else LIBRARY
 
 
-def add(path: str, use: int, is_direct: bool) -> None:
+def add(path: str, use: int, source: int) -> None:
     global offset
     fd = os.open(listing, os.O_RDWR | os.O_APPEND | os.O_CREAT, 0o644)
     try:
@@ -88,7 +90,7 @@ def add(path: str, use: int, is_direct: bool) -> None:
             is_absent = not os.access(path, os.F_OK)
             seen[path] = OPENED if is_absent else use
             made = os.stat(path).st_ctime_ns if use == OPENED and not is_absent else 0
-            os.write(fd, os.fsencode(f"{time.time_ns()} {is_absent:d} {is_direct:d} {made} {path}\n"))
+            os.write(fd, os.fsencode(f"{time.time_ns()} {is_absent:d} {source} {made} {path}\n"))
     finally:
         os.close(fd)
 
@@ -101,7 +103,7 @@ def note(name: "Any", use: int, needs_direct: bool = False) -> None:
             return
         frame = caller() if admit(path) else None
         if frame and (is_own(frame) or not needs_direct):
-            add(path, use, is_named(path, frame))
+            add(path, use, source_of(path, frame))
     except Exception:  # the program's own call reports a bad name
         pass
 
