@@ -32,6 +32,8 @@ type Submission struct {
 	Code *ship.Snapshot
 	// Named are the scripts and configs that its command names.
 	Named []ship.Source
+	// With are the paths that the user asks for. Code has those in its tree.
+	With []string
 	// Getenv returns a variable of the submitter.
 	Getenv func(name string) string
 	// Kept are the datasets that a rerun has from its original.
@@ -122,6 +124,7 @@ func Find(ctx context.Context, s Submission, registered []Dataset) Result {
 			f.mention(m, isCalledData(m) && !f.isReplaced(m))
 		}
 	}
+	f.asked()
 	f.registeredInCode()
 	f.outsideDirectories()
 	f.weights()

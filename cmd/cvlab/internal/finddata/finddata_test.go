@@ -249,3 +249,15 @@ func TestWithoutOtherPrograms(t *testing.T) {
 		t.Errorf("without a named script, only these are kept: %v", got)
 	}
 }
+
+func TestWithMakesAnOutsidePathFollow(t *testing.T) {
+	needs.Program(t, "git", "git")
+	home := t.TempDir()
+	p := project{files: "p/a.py p/own/a runs/old/last.pt", command: "python a.py"}
+	p.OnMachine = true
+	p.With = []string{home + "/runs/old", home + "/p/own", home + "/missing", home}
+	found, _ := p.find(t, home)
+	if len(found.Directories) != 1 || found.Directories[0].Path != home+"/runs/old" {
+		t.Errorf("got %+v, want only runs/old", found.Directories)
+	}
+}

@@ -8,11 +8,26 @@ import (
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
 	"github.com/deveronica/cvlab/executor/lib/localdata"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/fsm/spec/pathref"
 )
 
 // This file makes the unregistered files and directories follow that have absolute paths.
+
+// asked makes the paths of With follow that lie outside the code.
+func (f *finder) asked() {
+	for _, name := range f.With {
+		local, err := filepath.Abs(name)
+		if err != nil || f.Code == nil || !exists(local, "") || localdata.IsGeneral(local, f.Getenv("HOME")) {
+			continue
+		}
+		isInTree := slices.ContainsFunc(f.origin.Roots, func(root string) bool { return subpath.Within(ship.OnMachines(local), root) })
+		if !isInTree {
+			f.visit(directory{reached: ship.OnMachines(local), local: local, below: []string{""}})
+		}
+	}
+}
 
 // outsideFiles makes the files follow that the command or the program names by absolute paths.
 func (f *finder) outsideFiles(mentions []pathref.PathMention) {

@@ -78,8 +78,8 @@ func (d *dataSearch) directories() (dirs []string) {
 }
 
 // search examines the submission, and adds the files that it names to its code, which may be nil.
-func (d *dataSearch) search(ctx context.Context, code *ship.Snapshot, h submittedCommand) {
-	s := finddata.Submission{Spec: d.spec, Code: code, Getenv: os.Getenv, Kept: d.kept, OnMachine: d.node != ""}
+func (d *dataSearch) search(ctx context.Context, code *ship.Snapshot, h submittedCommand, with []string) {
+	s := finddata.Submission{Spec: d.spec, Code: code, With: with, Getenv: os.Getenv, Kept: d.kept, OnMachine: d.node != ""}
 	s.Waits = len(d.spec.Parents())+len(d.request.After)+len(d.request.AfterAny)+len(d.request.AfterFailure) > 0
 	s.Ask = func(local string) (bool, bool) { return d.ask(ctx, local) }
 	inOtherLanguages := slices.DeleteFunc(h.pieces(), func(word string) bool { return cmdline.LanguageOf(word) == "" || !isFile(word) })

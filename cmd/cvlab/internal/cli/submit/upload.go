@@ -71,7 +71,7 @@ func (u upload) take(ctx context.Context, ios *term.IO) (*ship.Snapshot, string,
 		}
 	}
 	if s == nil {
-		u.data.search(ctx, nil, u.command)
+		u.data.search(ctx, nil, u.command, nil)
 	}
 	if far := u.data.found.Unreachable; s != nil && far != "" {
 		return nil, "", errors.Join(fmt.Errorf("runs cannot follow a relative path this far out of the project: write %s instead of %s, "+
@@ -110,7 +110,7 @@ func (u upload) tree(ctx context.Context, dir, start string) ship.Tree {
 	return ship.Tree{
 		Dir: dir, Start: start, Mentioned: append(u.command.pieces(), valuesOf(u.command.text)...), With: u.with, Editable: u.editable.Paths,
 		FormerRoots: u.former.Roots, FormerFiles: u.formerFiles, Datasets: u.data.directories(), OnMachine: u.data.node != "",
-		Complete: func(s *ship.Snapshot) { u.data.search(ctx, s, u.command) },
+		Complete: func(s *ship.Snapshot) { u.data.search(ctx, s, u.command, u.with) },
 	}
 }
 
