@@ -70,8 +70,9 @@ def source_of(path: str, frame: "Any") -> int:
     while frame.f_back and not is_own(frame.f_back):
         frame = frame.f_back
     values = [frame.f_locals.get(name) for name in frame.f_code.co_varnames[: frame.f_code.co_argcount]]
-    names = [os.path.expanduser(value) for value in values if issubclass(type(value), (str, os.PathLike))]
-    names = [os.path.abspath(name) for name in names if "/" in name]
+    # The __fspath__ of other types may download a file.
+    names = [str(value) for value in values if type(value) is str or type(value).__module__.startswith("pathlib")]
+    names = [os.path.abspath(os.path.expanduser(name)) for name in names if "/" in name]
     is_below = any(path.startswith(name + "/") for name in names)
     return NAMED if path in names else BELOW_NAMED if is_below else LIBRARY
 
