@@ -10,14 +10,16 @@ import (
 // maxUnlisted is how many attempts of an experiment may find further data.
 const maxUnlisted = 12
 
-// ComparesReads reports whether a run on a machine may read other data than its terminal, at paths
-// that the submission has not found. Another member has another home on any machine.
+// RecordsReads reports whether a run may miss data of its terminal, at paths that the submission has not
+// found.
+func (s *Spec) RecordsReads() bool {
+	return s.Terminal != nil && s.Terminal.Node != "" && !s.Terminal.NoSearch && !s.Interactive
+}
+
+// ComparesReads reports whether a run on a machine may also find other data at such paths. Another
+// member has another home on any machine.
 func (s *Spec) ComparesReads(node string) bool {
-	t := s.Terminal
-	if t == nil || t.Node == "" || t.NoSearch || s.Interactive {
-		return false
-	}
-	return t.Node != node || t.Borrowed
+	return s.RecordsReads() && (s.Terminal.Node != node || s.Terminal.Borrowed)
 }
 
 // ReportUnlisted says that an attempt uses data that its machine lacks or has with other content than
@@ -28,6 +30,8 @@ type ReportUnlisted struct {
 	// Path is one at which the machines differ.
 	Path        string      `json:"path"`
 	Directories []Directory `json:"directories,omitempty"`
+	// Reached is added to Terminal.Reached.
+	Reached []string `json:"reached,omitempty"`
 	// Leftover is set if an earlier run has written what is there, and Aside is its new name, if any.
 	Leftover bool   `json:"leftover,omitempty"`
 	Aside    string `json:"aside,omitempty"`
@@ -47,14 +51,18 @@ func (c *ReportUnlisted) apply(t *tx) Result {
 	e := t.experiment(a.Experiment)
 	s := t.view().Spec(e)
 	isMalformed := func(d Directory) bool { return !validTreePath(d.Path) }
+	isMisplaced := func(name string) bool { return !validTreePath(name) }
 	switch {
 	case a.State != AttemptStarted:
 		return refuse(Conflict, message.New("state.attempt_ended", "attempt", a.Token))
-	case !s.ComparesReads(c.Node) || slices.ContainsFunc(c.Directories, isMalformed):
+	case !s.RecordsReads() || slices.ContainsFunc(c.Directories, isMalformed) || slices.ContainsFunc(c.Reached, isMisplaced):
 		return refuse(Invalid, message.New("terminal.invalid"))
 	}
 	for _, d := range c.Directories {
 		t.addUnlisted(e.ID, d)
+	}
+	if len(c.Reached) > 0 {
+		t.addReached(e.Batch, c.Reached)
 	}
 	if a.Unlisted.IsZero() {
 		a.Unlisted = t.stored(c.reason(t.nameOf(c.Node), t.nameOf(s.Terminal.Node)))
@@ -70,6 +78,8 @@ func (c *ReportUnlisted) reason(node, origin string) message.Message {
 	switch {
 	case c.Aside != "":
 		return message.New("terminal.set_aside", "path", c.Path, "node", node, "origin", origin, "aside", c.Aside)
+	case slices.Contains(c.Reached, c.Path):
+		return message.New("terminal.not_shipped", "path", c.Path)
 	case c.Leftover:
 		return message.New("terminal.leftover", "path", c.Path, "node", node, "origin", origin)
 	}
@@ -95,6 +105,15 @@ func (t *tx) addUnlisted(experiment uint64, found Directory) {
 	terminal.Directories = append(others, Directory{Path: found.Path, File: found.File})
 	b.Spec.Terminal = &terminal
 	b.Scan = Scan{Changed: t.index}
+	t.replaceInputs(&b)
+}
+
+func (t *tx) addReached(batch uint64, paths []string) {
+	b := *t.batches.get(batch)
+	terminal := *b.Spec.Terminal
+	terminal.Reached = slices.Compact(slices.Sorted(slices.Values(slices.Concat(terminal.Reached, paths))))
+	terminal.Reached = terminal.Reached[:min(len(terminal.Reached), MaxDirectories)]
+	b.Spec.Terminal = &terminal
 	t.replaceInputs(&b)
 }
 

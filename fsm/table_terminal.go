@@ -14,6 +14,8 @@ type Terminal struct {
 	Directories []Directory `json:"directories,omitempty"`
 	// Own are the data directories of which a run may have its own.
 	Own []OwnData `json:"own,omitempty"`
+	// Reached is the data in or beside the project that runs have turned out to use by relative paths.
+	Reached []string `json:"reached,omitempty"`
 	// Borrowed is set if they are another user's. Runs then get only copies, and put nothing back.
 	Borrowed bool `json:"borrowed,omitempty"`
 	// NoSearch is set by --local-data none. A run then reads what its machine has.

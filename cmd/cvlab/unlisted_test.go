@@ -63,6 +63,7 @@ func TestDataAtComputedPathsFollows(t *testing.T) {
 			l.startsOnlyOnce()
 			l.returnsItsCache()
 			l.forgetsWhatSheHasDeleted()
+			l.findsWhatWasNotShipped()
 			l.keepsProgress()
 			l.forgetsWhatItMadeOfStaleData()
 			if !o.ordinary {
@@ -187,6 +188,25 @@ show(made)
 		l.write(fmt.Sprintf(program+"made.write_text('trained')", "runs/b/last.pt", fmt.Sprint(n)))
 		id := l.expect("--device m2", fmt.Sprintf("read ['%d']", n), min(n+1, 2))
 		l.sh("rm -rf ~/runs/b; cvlab delete --yes " + word(id))
+	}
+}
+
+// findsWhatWasNotShipped has relative paths, which also the submitting machine lacks in a run.
+func (l computedLab) findsWhatWasNotShipped() {
+	l.sh(`git init -q; printf '*.pth\n*.pkl\ncora*\n' >>.gitignore; mkdir cora ../pubmed
+for f in vgg.pth last.pth cora.pkl cora/1.txt ../pubmed/1.txt; do echo hers >$f; done`)
+	for _, machine := range []string{"m1", "m2"} {
+		l.write(`def some(*paths):
+    return [path for path in paths if os.path.exists(path)]
+name = lambda text: text[::-1]
+found = some(name("ggv") + ".pth", name("tsal") + ".pth", *glob.glob(name("aroc") + "/*"), f"../{name('dembup')}/1.txt")
+if not some(split := name("aroc") + ".pkl"):
+    Path(split).write_text("random")
+show(split, *found)
+for weights in some(name("ggv") + ".pth"):
+    Path(weights).write_text("trained")`)
+		l.expect("--device "+machine, "read ['hers', 'hers', 'hers', 'hers']", 2)
+		l.sh("cat vgg.pth", "hers")
 	}
 }
 

@@ -23,7 +23,7 @@ func (w *Worker) followReads(ctx context.Context, token fsm.Token, t *task) {
 		if !isWanted {
 			return
 		}
-		c.Reads = slices.DeleteFunc(c.Reads, func(r places.Access) bool { return time.Since(r.At) < pause })
+		c.Reads = slices.DeleteFunc(c.Reads, func(r places.Access) bool { return time.Since(r.At) < pause || c.IsLateMiss(r) })
 		if len(c.Reads) == judged {
 			continue
 		}
@@ -43,7 +43,10 @@ func (w *Worker) orUnlisted(ctx context.Context, token fsm.Token, t *task, o out
 		return o
 	}
 	c.Failed = o.Class == fsm.ClassUserError
-	if o.Missing != "" {
+	if _, s := w.replica.SpecOf(token); c.Failed && len(s.Parents()) > 0 {
+		c.Project = nil // it may need a predecessor's file, and not the submitter's older one
+	}
+	if o.Missing != "" && !c.IsAtOrigin {
 		c.Reads = append(c.Reads, places.Access{Path: o.Missing, At: time.Now(), Absent: true, Source: places.Named})
 	}
 	verdict, _ := w.judgeReads(ctx, t, c) // it is logged
@@ -74,6 +77,7 @@ func (w *Worker) judgeReads(ctx context.Context, t *task, c unlisted.Check) (unl
 		return verdict, err
 	}
 	report := &fsm.ReportUnlisted{Token: token, Node: w.replica.ID(), Path: verdict.Differs, Directories: verdict.Follow, Discard: !c.Failed || verdict.IsTainted}
+	report.Reached = verdict.Reached
 	report.Leftover = verdict.Leftover
 	report.Aside = verdict.Aside
 	r, err := w.replica.Propose(ctx, report)
@@ -86,7 +90,7 @@ func (w *Worker) judgeReads(ctx context.Context, t *task, c unlisted.Check) (unl
 // readsOf returns the check of an attempt's reads, if it needs one.
 func (w *Worker) readsOf(token fsm.Token, t *task) (c unlisted.Check, isWanted bool) {
 	a, s := w.replica.SpecOf(token)
-	if a == nil || !a.Open() || w.o.Unlisted == nil || !s.ComparesReads(w.replica.ID()) {
+	if a == nil || !a.Open() || w.o.Unlisted == nil || !s.RecordsReads() {
 		return c, false
 	}
 	v := w.replica.View()

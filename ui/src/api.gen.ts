@@ -2828,6 +2828,7 @@ export interface Terminal {
   no_search?: boolean;
   node?: string;
   own?: Array<OwnData> | null;
+  reached?: Array<string> | null;
   shipped?: Array<string> | null;
   variables?: Array<string> | null;
 }

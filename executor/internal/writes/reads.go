@@ -47,7 +47,7 @@ func newReadSet(env []string) readSet {
 }
 
 func (s *readSet) covers(path string) bool {
-	return s.known != nil && !slices.ContainsFunc(s.known, func(dir string) bool { return subpath.Within(path, dir) })
+	return s.known != nil && !slices.ContainsFunc(s.known, func(dir string) bool { return dir == "/" || subpath.Within(path, dir) })
 }
 
 // add adds a file or directory that the job has opened. The file is open as fd.

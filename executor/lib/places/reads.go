@@ -6,6 +6,10 @@ import "time"
 // each line.
 const KnownVariable = "CVLAB_KNOWN_PATHS"
 
+// InRun begins the path of an Access in the run directory, where only absent paths and listings are
+// recorded.
+const InRun = "/.run/"
+
 // Access is a job's first test, opening or reading of a path.
 type Access struct {
 	Path string    `json:"path"`

@@ -29,6 +29,9 @@ type Origin struct {
 	shipped map[string]bool
 }
 
+// Ships reports whether the snapshot has a file, given its path below the root.
+func (o Origin) Ships(name string) bool { return o.shipped[name] }
+
 // Links returns the entries that store o in a snapshot, as targets by path.
 func (o Origin) Links() map[string]string {
 	links := map[string]string{}

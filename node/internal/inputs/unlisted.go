@@ -1,6 +1,7 @@
 package inputs
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -38,6 +39,12 @@ func (a *API) Unlisted(ctx context.Context, c unlisted.Check) (verdict unlisted.
 		if slices.Contains(c.Equal, d.Path) || len(inside) == 0 {
 			continue
 		}
+		if slices.ContainsFunc(inside, func(u unlisted.Use) bool { return u.InRun != "" }) {
+			verdict.Differs = cmp.Or(verdict.Differs, d.Path)
+			verdict.Follow = append(verdict.Follow, d)
+			verdict.Reached = append(verdict.Reached, d.Path)
+			continue
+		}
 		// A new attempt gets the data without holding a GPU, so a longer comparison would save nothing.
 		request := digestRequest{User: e.User, Path: d.Path, Limit: max(leastCompareTime, inside[0].Age)}
 		local := request
@@ -69,6 +76,11 @@ func (a *API) Unlisted(ctx context.Context, c unlisted.Check) (verdict unlisted.
 	if len(verdict.Follow) > 0 {
 		if wider, err := a.widenOp().call(ctx, a.machine, s.Terminal.Node, stallTime, widening{q, verdict.Follow}); err == nil {
 			verdict.Follow = wider
+			for _, d := range wider {
+				if slices.ContainsFunc(verdict.Reached, func(path string) bool { return subpath.Within(path, d.Path) }) {
+					verdict.Reached = append(verdict.Reached, d.Path)
+				}
+			}
 		}
 		a.refreshOriginals(ctx, e, verdict.Follow)
 		return verdict, nil

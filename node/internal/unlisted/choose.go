@@ -1,6 +1,7 @@
 package unlisted
 
 import (
+	"cmp"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -43,6 +44,9 @@ type Question struct {
 // Question returns the question about the uses of a user's run.
 func (c Check) Question(user string, s *fsm.Spec, uses []Use) Question {
 	q := Question{User: user, Home: c.OriginHome, Uses: uses, Since: c.Since, Fixed: slices.Clone(s.LocalData)}
+	if c.Project != nil && slices.ContainsFunc(uses, func(u Use) bool { return u.InRun != "" }) {
+		q.Fixed = append(q.Fixed, c.Project.Root)
+	}
 	for _, in := range s.Inputs {
 		if !in.IsCopy() {
 			q.Fixed = append(q.Fixed, in.Path)
@@ -73,7 +77,8 @@ type Choice struct {
 func (q Question) Choose() (chosen Choice) {
 	var wanted []string
 	for _, u := range q.Uses {
-		if isIn(u.Path, wanted) || localdata.Shared(u.Path) || isSoftware(u.Path) || strings.Contains(u.Path, "/mlruns/") {
+		isSame := u.InRun == "" && localdata.Shared(u.Path)
+		if isIn(u.Path, wanted) || isSame || isSoftware(u.Path) || strings.Contains(u.Path, "/mlruns/") {
 			continue
 		}
 		path := ""
@@ -120,7 +125,7 @@ func (q Question) Choose() (chosen Choice) {
 func (q Question) isUnwanted(u Use) bool {
 	dir := filepath.Dir(u.Path)
 	_, _, exists := madeAt(u.Path)
-	isOutput := looksLikeOutput(u.Path, q.Home)
+	isOutput := u.isOutput(q.Home)
 	switch {
 	case !u.Leftover, isOutput && !q.isInput(u):
 		return false
@@ -167,12 +172,13 @@ func (q Question) pathFor(u Use) string {
 	made, isDir, exists := madeAt(u.Path)
 	mayFollow := func(dir string) bool { return q.mayHide(dir) && holdsData(dir) }
 	switch {
-	case looksLikeOutput(u.Path, q.Home) && !q.isInput(u):
+	case u.isOutput(q.Home) && !q.isInput(u):
+	case isDir && u.InRun != "" && slices.ContainsFunc(namesBelow(u.Path), saves.IsCheckpoint): // the run may save there
 	case !exists, u.Absent && made.After(q.Since):
 	case isDir && mayFollow(u.Path) && (!u.Absent || localdata.Holds(u.Path)):
 		return u.Path
 	case !localdata.IsUsersFile(u.Path, q.Home) || localdata.HasCredentials(u.Path):
-	case u.Created && q.mayFollow(dir) && isSmall(dir): // it may come with other files
+	case u.Created && u.InRun == "" && q.mayFollow(dir) && isSmall(dir): // it may come with other files
 		return dir
 	case !u.Created && isAmongMany(u.Path) && !saves.IsNamedSave(u.Path) && mayFollow(dir):
 		return dir
@@ -195,9 +201,12 @@ func (q Question) lacksOthersIn(dir string) bool {
 	})
 }
 
+// isOutput ignores the names above a project or a home.
+func (u Use) isOutput(home string) bool { return looksLikeOutput(cmp.Or(u.InRun, u.Path), home) }
+
 // looksLikeOutput goes by the last directory that is named for data or for outputs. A cache is data.
 func looksLikeOutput(path, home string) bool {
-	if rest, ok := subpath.Rel(path, home); ok {
+	if rest, ok := subpath.Rel(path, home); ok && filepath.IsAbs(path) {
 		path = rest
 	}
 	for _, name := range slices.Backward(strings.Split(path, "/")) {

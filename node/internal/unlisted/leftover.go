@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -43,7 +44,8 @@ type Trace struct {
 func (c Check) Created() (paths []string) {
 	mounts, _ := proc.Self.Mounts() // see Select
 	for _, r := range c.Reads {
-		if r.Absent && r.Source == places.Named && localdata.ServerOf(mounts, r.Path) == "" && fsutil.Exists(r.Path) {
+		isOutside := !strings.HasPrefix(r.Path, places.InRun)
+		if isOutside && r.Absent && r.Source == places.Named && localdata.ServerOf(mounts, r.Path) == "" && fsutil.Exists(r.Path) {
 			paths = append(paths, r.Path)
 		}
 	}

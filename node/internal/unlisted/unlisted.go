@@ -28,6 +28,10 @@ import (
 // earlyTime is how long an attempt has so little progress that it may be repeated on a doubt.
 const earlyTime = time.Minute
 
+// IsLateMiss reports whether an attempt with progress has looked for a path in vain. Only its end tells
+// that from an output that it takes long to make.
+func (c Check) IsLateMiss(r places.Access) bool { return r.Absent && r.At.Sub(c.Began) >= earlyTime }
+
 // Check describes an attempt on the machine that runs it.
 type Check struct {
 	Attempt *fsm.Attempt
@@ -40,6 +44,10 @@ type Check struct {
 	Began, Since time.Time
 	// Failed is set if it has ended with an error.
 	Failed bool
+	// IsAtOrigin is set if it has the submitter's own files at all absolute paths.
+	IsAtOrigin bool
+	// Project is set if it has a copy of the submitter's code.
+	Project *Project
 	// Self is its Trace, and Traces the directory with those of its account, or "".
 	Self   Trace
 	Traces string
@@ -53,6 +61,8 @@ type Verdict struct {
 	// next one needs Follow.
 	Differs string
 	Follow  []fsm.Directory
+	// Reached are those that it uses by relative paths.
+	Reached []string
 	// IsTainted is set if it has found other content there, rather than nothing.
 	IsTainted bool
 	// Leftover is set if an earlier run has left that content, and Aside is where it has been moved.
@@ -68,6 +78,8 @@ type Use struct {
 	// Path is as on the submitting machine, and Moved is set if the run has it in another home.
 	Path  string `json:"path"`
 	Moved bool   `json:"moved,omitempty"`
+	// InRun is its path in the run directory, if the run has looked for it there.
+	InRun string `json:"in_run,omitempty"`
 	// Absent is as in places.Access, and Needed is set if the run may have failed because of that.
 	Absent bool `json:"absent,omitempty"`
 	Needed bool `json:"needed,omitempty"`
@@ -97,6 +109,10 @@ func (c Check) Select() (uses []Use) {
 	}
 	history := c.history()
 	for _, r := range c.Reads {
+		if strings.HasPrefix(r.Path, places.InRun) {
+			uses = append(uses, c.missedInRun(r)...)
+			continue
+		}
 		use := Use{Path: c.AtOrigin(r.Path), Absent: r.Absent, Age: r.At.Sub(c.Began)}
 		use.Moved = use.Path != r.Path
 		if !filepath.IsAbs(r.Path) || isIn(use.Path, c.Known) || !c.mayBeData(use.Path, chosen[r.Path]) || localdata.ServerOf(mounts, r.Path) != "" {
@@ -115,7 +131,7 @@ func (c Check) Select() (uses []Use) {
 			var writer Trace
 			writer, use.ByRun = history.writer(r.Path, version)
 			// What another program has written is an input, unless this one can do without it.
-			isOwn := writer.Program == c.Self.Program || (tested[r.Path] && !looksLikeOutput(use.Path, c.OriginHome))
+			isOwn := writer.Program == c.Self.Program || (tested[r.Path] && !use.isOutput(c.OriginHome))
 			if use.ByRun && isOwn && (r.Read || tested[r.Path]) {
 				use.Leftover, use.Tainted = c.judge(writer, version)
 			}

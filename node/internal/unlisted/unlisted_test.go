@@ -147,3 +147,23 @@ func TestDigest(t *testing.T) {
 		t.Errorf("without time got %q, want none", got)
 	}
 }
+
+func TestPathsInTheRunDirectory(t *testing.T) {
+	run := makeHome(t, "code/made.pkl code/saved.pth code/figures/1.png code/full/1.jpg")
+	c := Check{Project: &Project{Root: "/experiments/p", Copy: run + "/code", Decided: []string{"/experiments/p/left.npy"}}}
+	c.Project.IsShipped = func(name string) bool { return name == "deleted.txt" }
+	for name := range strings.FieldsSeq(`code/vgg.pth code/made.pkl pets/1.jpg p/vgg.pth code/saved.pth code/figures code/left.npy
+		code/deleted.txt code/runs/a/vgg.pth code/last.pth code/.env code/local.py ../vgg.pth`) {
+		c.Reads = append(c.Reads, places.Access{Path: places.InRun + name, Absent: true})
+	}
+	for _, listed := range []string{"code", "code/full", "code/empty"} {
+		c.Reads = append(c.Reads, places.Access{Path: places.InRun + listed})
+	}
+	var got []string
+	for _, u := range c.Select() {
+		got = append(got, strings.TrimPrefix(u.Path, "/experiments/"))
+	}
+	if diff := cmp.Diff([]string{"p/vgg.pth", "p/made.pkl", "pets/1.jpg", "p/empty"}, got); diff != "" {
+		t.Error(diff)
+	}
+}

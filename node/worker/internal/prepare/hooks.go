@@ -33,6 +33,7 @@ func (p *Preparer) hooks(resumer *resume.Hook) []hook.Hook {
 		&code.EarlierHook{Node: p.Node, Source: p.cfg.Earlier, Code: p.cfg.Code},
 		predecessors,
 		datasets.OwnHook{Node: p.Node, IsRemoved: predecessors.HaveRemoved},
+		datasets.ReachedHook{Node: p.Node, Code: p.code},
 		outputs.OwnHook{Node: p.Node, Code: p.code},
 		resumer,
 		&datasets.Hook{Node: p.Node, Code: p.code, Layers: p.layers},

@@ -1,6 +1,7 @@
 package prepare
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -20,6 +21,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/node/internal/unlisted"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/outputs"
 )
 
@@ -35,6 +37,9 @@ func (readsHook) Name() string { return "reads" }
 // Prestart implements hook.Prestarter.
 func (h readsHook) Prestart(_ context.Context, o hook.Request) (res hook.Result, _ error) {
 	if !o.Spec.ComparesReads(h.Replica.ID()) {
+		if o.Spec.RecordsReads() && o.Spec.Code != "" {
+			res.Set(places.KnownVariable, "/") // only its copy of the code can differ
+		}
 		return res, nil
 	}
 	known := h.knownPaths(&o.Spec)
@@ -76,6 +81,7 @@ func (p *Preparer) Reads(a *fsm.Attempt, s *fsm.Spec, user *account.Account) unl
 	c.Known = append(p.knownPaths(s), filepath.Dir(p.Dirs.Runs()), filepath.Dir(p.Dirs.RealRuns()))
 	v := p.Replica.View()
 	c.State = v.Attempt
+	c.IsAtOrigin = !s.ComparesReads(p.Replica.ID())
 	if e := v.Experiment(a.Experiment); e != nil && !s.Terminal.Borrowed { // a rerun is in no terminal of its user
 		c.Traces = p.Dirs.TracesFor(user)
 		c.Self = unlisted.Trace{Token: a.Token, User: e.User, Program: programOf(s), Code: s.Code}
@@ -97,6 +103,9 @@ func (p *Preparer) Reads(a *fsm.Attempt, s *fsm.Spec, user *account.Account) unl
 			c.Reads = append(c.Reads, r)
 		}
 	}
+	if bytes.Contains(text, []byte(" "+places.InRun)) {
+		c.Project = p.projectOf(s, dir)
+	}
 	isPython := len(text) > 0
 	for _, r := range places.ReadSeen(workdir.State(dir)).Reads {
 		if !isPython && subpath.Within(r.Path, "/tmp") { // the libraries with caches there are Python's
@@ -106,6 +115,38 @@ func (p *Preparer) Reads(a *fsm.Attempt, s *fsm.Spec, user *account.Account) unl
 	}
 	slices.SortStableFunc(c.Reads, func(a, b places.Access) int { return a.At.Compare(b.At) })
 	return c
+}
+
+// projectOf describes the code in a run directory, or returns nil if nothing can follow into it.
+func (p *Preparer) projectOf(s *fsm.Spec, runDir string) *unlisted.Project {
+	if s.Code == "" || s.NeedsKit() || s.Terminal.Borrowed {
+		return nil
+	}
+	origin, err := p.code.Origin(s.Code)
+	if err != nil || len(origin.Roots) == 0 {
+		return nil
+	}
+	project := &unlisted.Project{Root: origin.Roots[0], Copy: filepath.Join(runDir, layout.CodeDir), Decided: slices.Concat(s.Terminal.Reached, s.LocalData)}
+	project.IsShipped = origin.Ships
+	start := filepath.Join(project.Root, origin.Start)
+	decide := func(name string) {
+		if !filepath.IsAbs(name) {
+			name = filepath.Join(start, name)
+		}
+		project.Decided = append(project.Decided, name)
+	}
+	for _, left := range s.Terminal.Left {
+		decide(left.Name)
+	}
+	for _, in := range s.Inputs {
+		if !in.IsCopy() && in.Kind == fsm.TreeDataset {
+			decide(in.Path)
+		}
+	}
+	for _, own := range s.OwnData() {
+		decide(own.Path)
+	}
+	return project
 }
 
 // programOf returns the scripts of a command, or else its program and module.

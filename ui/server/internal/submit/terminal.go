@@ -21,6 +21,7 @@ func resolveTerminal(v fsm.View, s *fsm.Spec) error {
 	}
 	t := *s.Terminal
 	s.Terminal = &t
+	t.Reached = slices.DeleteFunc(slices.Clone(t.Reached), func(name string) bool { return !isAbsolute(name) })
 	if !validDirectories(t.Directories) || !validOwn(t.Own) {
 		return pick.Unusable(message.New("terminal.invalid"))
 	}
@@ -41,6 +42,7 @@ func resolveTerminal(v fsm.View, s *fsm.Spec) error {
 	t.Home = ""
 	t.Directories = nil
 	t.Own = nil
+	t.Reached = nil
 	if v.Version() < fsm.Version20 {
 		s.Terminal = nil
 	}
@@ -105,6 +107,7 @@ func inheritedTerminal(v fsm.View, user string, e *fsm.Experiment, s *fsm.Spec) 
 	})
 	if slices.Contains(s.LocalData, spec.NoLocalData) {
 		t.Own = nil
+		t.Reached = nil
 	}
 	return &t
 }

@@ -21,13 +21,16 @@ if TYPE_CHECKING:
 MAX_ENTRIES = 16
 MAX_PATHS = 20_000
 
+IN_RUN = "/.run/"  # as places.InRun
+
 STANDARD = os.path.dirname(os.__file__) + "/", os.path.dirname(__file__) + "/", "<frozen "
 
-known = tuple(f"{path}/" for path in os.environ.get("CVLAB_KNOWN_PATHS", "").split("\n"))
+known = tuple(path.rstrip("/") + "/" for path in os.environ.get("CVLAB_KNOWN_PATHS", "").split("\n"))
+run_dirs = process.run_dir + "/", os.path.realpath(process.run_dir) + "/"
 listing = process.beside_facts("-reads")
 offset = 0
 LIBRARY, BELOW_NAMED, NAMED = range(3)
-ANCESTOR, TESTED, OPENED = range(3)
+ANCESTOR, TESTED, LISTED, OPENED = range(4)
 seen: "dict[str, int]" = {"/": ANCESTOR}
 entries: "dict[str, int]" = {}
 
@@ -72,12 +75,12 @@ def source_of(path: str, frame: "Any") -> int:
     values = [frame.f_locals.get(name) for name in frame.f_code.co_varnames[: frame.f_code.co_argcount]]
     # The __fspath__ of other types may download a file.
     names = [str(value) for value in values if type(value) is str or type(value).__module__.startswith("pathlib")]
-    names = [os.path.abspath(os.path.expanduser(name)) for name in names if "/" in name]
-    is_below = any(path.startswith(name + "/") for name in names)
-    return NAMED if path in names else BELOW_NAMED if is_below else LIBRARY
+    paths = [os.path.abspath(os.path.expanduser(name)) for name in names]
+    is_below = any(path.startswith(other + "/") for name, other in zip(names, paths) if "/" in name)
+    return NAMED if path in paths else BELOW_NAMED if is_below else LIBRARY
 
 
-def add(path: str, use: int, source: int) -> None:
+def add(path: str, use: int, source: int, is_absent: bool) -> None:
     global offset
     fd = os.open(listing, os.O_RDWR | os.O_APPEND | os.O_CREAT, 0o644)
     try:
@@ -86,25 +89,37 @@ def add(path: str, use: int, source: int) -> None:
         offset = start + len(lines)
         for fields in (line.split(" ", 4) for line in os.fsdecode(lines).split("\n")):
             if len(fields) == 5 and fields[4].startswith("/") and admit(fields[4]):
-                seen[fields[4]] = max(seen[fields[4]], TESTED if fields[1] == fields[3] == "0" else OPENED)
+                seen[fields[4]] = max(seen[fields[4]], LISTED if fields[1] == fields[3] == "0" else OPENED)
         if seen[path] < use:
-            is_absent = not os.access(path, os.F_OK)
-            seen[path] = OPENED if is_absent else use
+            seen[path] = OPENED if is_absent else max(use, LISTED)
             made = os.stat(path).st_ctime_ns if use == OPENED and not is_absent else 0
             os.write(fd, os.fsencode(f"{time.time_ns()} {is_absent:d} {source} {made} {path}\n"))
     finally:
         os.close(fd)
 
 
+def note_in_run(path: str, entry: str, use: int) -> None:
+    """List what the program misses in its run directory, which the submitter's project may have."""
+    is_absent = not os.access(path, os.F_OK)
+    if seen.get(entry) or not (is_absent or use == LISTED):
+        return
+    frame = caller()
+    if frame and source_of(path, frame) == NAMED and admit(entry) and os.path.realpath(path).startswith(run_dirs):
+        add(entry, TESTED, NAMED, is_absent)
+
+
 def note(name: "Any", use: int, needs_direct: bool = False) -> None:
     try:
         path = "/" + os.path.abspath(os.fsdecode(name)).lstrip("/")
-        is_new = seen.get(path, ANCESTOR) < use
-        if not is_new or f"{path}/".startswith(known) or "-packages/" in path or "\n" in path or path == listing:
+        if "-packages/" in path or "\n" in path or path == listing:
             return
-        frame = caller() if admit(path) else None
-        if frame and (is_own(frame) or not needs_direct):
-            add(path, use, source_of(path, frame))
+        if path.startswith(run_dirs):
+            run_dir = next(filter(path.startswith, run_dirs))
+            note_in_run(path, IN_RUN + path[len(run_dir) :], use)
+        elif seen.get(path, ANCESTOR) < use and not f"{path}/".startswith(known) and admit(path):
+            frame = caller()
+            if frame and (is_own(frame) or not needs_direct):
+                add(path, use, source_of(path, frame), not os.access(path, os.F_OK))
     except Exception:  # the program's own call reports a bad name
         pass
 
@@ -114,7 +129,7 @@ def audit(event: str, arguments: "Any") -> None:
     if event not in {"open", "os.listdir", "os.scandir"} or os is None or note is None:
         return
     if not isinstance(arguments[0], int) and (event != "open" or not arguments[2] & (os.O_WRONLY | os.O_CREAT)):
-        note(arguments[0] or ".", OPENED if event == "open" else TESTED)
+        note(arguments[0] or ".", OPENED if event == "open" else LISTED)
 
 
 def observe(owner: "Any", name: str) -> None:
