@@ -191,7 +191,8 @@ show(made)
 	}
 }
 
-// findsWhatWasNotShipped has relative paths, which also the submitting machine lacks in a run.
+// findsWhatWasNotShipped has relative paths, which a run also lacks on the submitting machine.
+// salesforce/awd-lstm-lm names its corpus after a hash, and makes a new one if that is missing.
 func (l computedLab) findsWhatWasNotShipped() {
 	l.sh(`git init -q; printf '*.pth\n*.pkl\ncora*\n' >>.gitignore; mkdir cora ../pubmed
 for f in vgg.pth last.pth cora.pkl cora/1.txt ../pubmed/1.txt; do echo hers >$f; done`)

@@ -38,7 +38,7 @@ func TestThePathInAVariableThatIsReadIsAnInput(t *testing.T) {
 	}
 	r := &api.AddRequest{Exported: map[string]string{"DATA_ROOT": read, "OTHER": unread}, Terminal: &fsm.Terminal{Variables: []string{"DATA_ROOT"}}}
 	d := dataSearch{request: r, spec: &fsm.Spec{Command: []string{"train"}}, node: "gpu1", registered: func() []finddata.Dataset { return nil }}
-	d.search(t.Context(), nil, submittedCommand{})
+	d.search(t.Context(), nil, submittedCommand{}, nil)
 	d.complete(&report{}, r)
 	if got := r.Terminal; got.Node != "gpu1" || len(got.Variables) != 1 || len(got.Directories) != 1 || got.Directories[0].Path != read {
 		t.Errorf("got %+v", got)

@@ -10,6 +10,9 @@ import (
 	"github.com/deveronica/cvlab/node/internal/unlisted"
 )
 
+// maxCache bounds the bytes of a cache that is put back, since the run holds its GPUs during the copy.
+const maxCache = 10 << 30
+
 // cachesAmong returns the files of each directory that cannot follow a run, if the program has looked
 // for one of them and then created it. The others may be parts of that cache. It must be called with the
 // job's permissions.
@@ -34,7 +37,11 @@ func cachesAmong(files []*outsideFile, created []string, reads unlisted.Check) m
 func toPutBack(caches map[string][]*outsideFile, saved []*outsideFile, reads unlisted.Check) (units [][]*outsideFile, written []fsm.Written) {
 	for _, dir := range slices.Sorted(maps.Keys(caches)) {
 		files := caches[dir]
-		if len(files) == 0 || slices.ContainsFunc(files, func(f *outsideFile) bool { return f.isShared }) {
+		var size int64
+		for _, f := range files {
+			size += f.size
+		}
+		if len(files) == 0 || size > maxCache || slices.ContainsFunc(files, func(f *outsideFile) bool { return f.isShared }) {
 			continue
 		}
 		written = append(written, fsm.Written{Kept: runs.OutsideDir + dir, To: reads.AtOrigin(dir), Files: len(files)})
