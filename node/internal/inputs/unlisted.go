@@ -39,10 +39,12 @@ func (a *API) Unlisted(ctx context.Context, c unlisted.Check) (verdict unlisted.
 		if slices.Contains(c.Equal, d.Path) || len(inside) == 0 {
 			continue
 		}
+		hasOther := slices.ContainsFunc(inside, func(u unlisted.Use) bool { return !u.Absent || u.Created })
 		if slices.ContainsFunc(inside, func(u unlisted.Use) bool { return u.InRun != "" }) {
 			verdict.Differs = cmp.Or(verdict.Differs, d.Path)
 			verdict.Follow = append(verdict.Follow, d)
 			verdict.Reached = append(verdict.Reached, d.Path)
+			verdict.IsTainted = verdict.IsTainted || hasOther
 			continue
 		}
 		// A new attempt gets the data without holding a GPU, so a longer comparison would save nothing.
@@ -68,7 +70,7 @@ func (a *API) Unlisted(ctx context.Context, c unlisted.Check) (verdict unlisted.
 			verdict.Leftover = isLeftover
 		}
 		verdict.Follow = append(verdict.Follow, d)
-		verdict.IsTainted = verdict.IsTainted || slices.ContainsFunc(inside, func(u unlisted.Use) bool { return !u.Absent })
+		verdict.IsTainted = verdict.IsTainted || hasOther
 	}
 	if err == nil && len(aside) > 0 {
 		err = a.setAside(ctx, e.User, c, aside, &verdict)
