@@ -41,7 +41,8 @@ func ListWritten(ctx context.Context, source runaccess.Source, a *fsm.Attempt, w
 			name, ok := strings.CutPrefix(f.Path, runs.EscapePath(w.Kept)+"/")
 			_, uncopied := runs.Uncopied(f.Path)
 			isOther := w.To != "" && (strings.Contains(name, "/") || uncopied != "")
-			if ok && !isOther && !f.Input && (w.Tree != "" || !places.IsCode(name)) {
+			isOwnCode := w.Tree == "" && places.IsCode(name)
+			if ok && !isOther && !isOwnCode && !f.Input {
 				found = append(found, WrittenFile{f, runs.UnescapePath(name), page.Modes[f.Path], link, runs.OfRank(a, page.Rank)})
 			}
 		}

@@ -143,7 +143,10 @@ func (q Question) coverFor(u Use) string {
 	}
 	_, _, exists := madeAt(u.Path)
 	hasRoom := len(q.Copied) < maxCovers
-	if !exists && hasRoom && q.mayHide(dir) && !q.lacksOthersIn(dir) && (q.mayFollow(dir) || isSmall(dir)) && os.MkdirAll(dir, 0o755) == nil {
+	if exists || !hasRoom || !q.mayHide(dir) || q.lacksOthersIn(dir) {
+		return ""
+	}
+	if isCheap := q.mayFollow(dir) || isSmall(dir); isCheap && os.MkdirAll(dir, 0o755) == nil {
 		return dir
 	}
 	return ""

@@ -63,7 +63,9 @@ func (c Check) Record(written []string) error {
 	t := c.Self
 	t.Paths = slices.DeleteFunc(slices.Concat(written, c.Created()), func(path string) bool {
 		isChosen := chosen[path] || chosen[filepath.Dir(path)]
-		return !isInView(path) && (isIn(path, c.Known) && !subpath.Within(path, c.Home) || !c.mayBeData(c.AtOrigin(path), isChosen))
+		isKnown := isIn(path, c.Known) && !subpath.Within(path, c.Home)
+		isData := !isKnown && c.mayBeData(c.AtOrigin(path), isChosen)
+		return !isData && !isInView(path)
 	})
 	if t.Paths = slices.Compact(slices.Sorted(slices.Values(t.Paths))); len(t.Paths) == 0 {
 		return nil

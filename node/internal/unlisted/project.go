@@ -41,7 +41,8 @@ func (c Check) missedInRun(r places.Access) []Use {
 	local := filepath.Join(filepath.Dir(p.Copy), name)
 	_, isDir, exists := madeAt(local)
 	use.Created = exists && r.Absent
-	isOwn := use.Created && (isDir || use.Age >= earlyTime || saves.IsCheckpoint(name) || saves.IsStream(name) || saves.IsMedia(name))
+	isResult := isDir || use.Age >= earlyTime || saves.IsCheckpoint(name) || saves.IsStream(name) || saves.IsMedia(name)
+	isOwn := use.Created && isResult
 	if !r.Absent { // an ignored directory is shipped empty
 		isOwn = localdata.Holds(local) || use.Age >= earlyTime || use.InRun == ""
 	}
