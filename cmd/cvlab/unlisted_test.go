@@ -3,7 +3,10 @@
 package main
 
 import (
+	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -64,6 +67,7 @@ func TestDataAtComputedPathsFollows(t *testing.T) {
 			l.returnsItsCache()
 			l.forgetsWhatSheHasDeleted()
 			l.findsWhatWasNotShipped()
+			l.judgesRunningSiblings()
 			l.keepsProgress()
 			l.forgetsWhatItMadeOfStaleData()
 			if !o.ordinary {
@@ -208,6 +212,25 @@ for weights in some(name("ggv") + ".pth"):
     Path(weights).write_text("trained")`)
 		l.expect("--device "+machine, "read ['hers', 'hers', 'hers', 'hers']", 2)
 		l.sh("cat vgg.pth", "hers")
+	}
+}
+
+// judgesRunningSiblings lets a run go on until its sibling has restarted with the file that both lack.
+func (l computedLab) judgesRunningSiblings() {
+	gates := filepath.Join(filepath.Dir(l.local), "gates")
+	if err := errors.Join(os.Mkdir(gates, 0o777), os.Chmod(gates, 0o777)); err != nil {
+		l.t.Fatal(err)
+	}
+	l.write(fmt.Sprintf(`import select
+def wait(name):
+    while not os.access(%[1]q + "/" + name, os.F_OK):
+        select.select([], [], [], 0.02)
+Path(%[1]q, sys.argv[-1] + "-" + os.environ["CVLAB_ATTEMPT"]).touch()
+wait("2-1" if sys.argv[-1] == "1" else "1-2")
+show(*filter(os.path.exists, ["ggv"[::-1] + ".pth"]))`, gates))
+	first := l.first(l.sh("run --no-snapshot --set 'seed=[1,2]' -- " + systemPython + " job.py {seed}"))
+	for _, id := range []uint64{first, first + 1} {
+		l.sh("cvlab wait "+word(id)+"; cvlab logs "+word(id), "read ['hers']")
 	}
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/node/internal/unlisted"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/datasets"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/outputs"
@@ -27,6 +28,19 @@ import (
 
 // maxReadsFile exceeds what the limits of cvlab_hooks/reads.py allow.
 const maxReadsFile = 16 << 20
+
+// given is what an attempt has started with. Its spec gains the data that its siblings find later, which
+// it has not had.
+type given struct {
+	Known   []string `json:"known"`
+	Reached []string `json:"reached,omitempty"`
+}
+
+const givenNote = "given.json"
+
+func (p *Preparer) givenBy(s *fsm.Spec) given {
+	return given{Known: p.knownPaths(s), Reached: datasets.Reached(s, p.Replica.ID())}
+}
 
 // readsHook asks the supervisor and the Python hooks to record what a run reads besides its inputs.
 type readsHook struct{ *Preparer }
@@ -36,8 +50,14 @@ func (readsHook) Name() string { return "reads" }
 
 // Prestart implements hook.Prestarter.
 func (h readsHook) Prestart(_ context.Context, o hook.Request) (res hook.Result, _ error) {
+	if !o.Spec.RecordsReads() {
+		return res, nil
+	}
+	if err := h.Dirs.WriteNote(o.Attempt.Experiment, o.Attempt.Number, givenNote, h.givenBy(&o.Spec)); err != nil {
+		return res, err
+	}
 	if !o.Spec.ComparesReads(h.Replica.ID()) {
-		if o.Spec.RecordsReads() && o.Spec.Code != "" {
+		if o.Spec.Code != "" {
 			res.Set(places.KnownVariable, "/") // only its copy of the code can differ
 		}
 		return res, nil
@@ -78,7 +98,11 @@ func (p *Preparer) Reads(a *fsm.Attempt, s *fsm.Spec, user *account.Account) unl
 	dir := p.Dirs.RunDir(a.Experiment, a.Number)
 	record := p.recordOf(a.Experiment, a.Number)
 	c := unlisted.Check{Attempt: a, Home: record.Home, OriginHome: cmp.Or(s.Terminal.Home, record.Home), Began: cmp.Or(record.Made, a.StartedAt)}
-	c.Known = append(p.knownPaths(s), filepath.Dir(p.Dirs.Runs()), filepath.Dir(p.Dirs.RealRuns()))
+	var had given
+	if !p.Dirs.ReadNote(a.Experiment, a.Number, givenNote, &had) {
+		had = p.givenBy(s)
+	}
+	c.Known = slices.Concat(had.Known, []string{filepath.Dir(p.Dirs.Runs()), filepath.Dir(p.Dirs.RealRuns())})
 	v := p.Replica.View()
 	c.State = v.Attempt
 	c.IsAtOrigin = !s.ComparesReads(p.Replica.ID())
@@ -104,7 +128,7 @@ func (p *Preparer) Reads(a *fsm.Attempt, s *fsm.Spec, user *account.Account) unl
 		}
 	}
 	if bytes.Contains(text, []byte(" "+places.InRun)) {
-		c.Project = p.projectOf(s, dir)
+		c.Project = p.projectOf(s, dir, had.Reached)
 	}
 	isPython := len(text) > 0
 	for _, r := range places.ReadSeen(workdir.State(dir)).Reads {
@@ -118,7 +142,7 @@ func (p *Preparer) Reads(a *fsm.Attempt, s *fsm.Spec, user *account.Account) unl
 }
 
 // projectOf describes the code in a run directory, or returns nil if nothing can follow into it.
-func (p *Preparer) projectOf(s *fsm.Spec, runDir string) *unlisted.Project {
+func (p *Preparer) projectOf(s *fsm.Spec, runDir string, reached []string) *unlisted.Project {
 	if s.Code == "" || s.NeedsKit() || s.Terminal.Borrowed {
 		return nil
 	}
@@ -126,7 +150,7 @@ func (p *Preparer) projectOf(s *fsm.Spec, runDir string) *unlisted.Project {
 	if err != nil || len(origin.Roots) == 0 {
 		return nil
 	}
-	project := &unlisted.Project{Root: origin.Roots[0], Copy: filepath.Join(runDir, layout.CodeDir), Decided: slices.Concat(s.Terminal.Reached, s.LocalData)}
+	project := &unlisted.Project{Root: origin.Roots[0], Copy: filepath.Join(runDir, layout.CodeDir), Decided: slices.Concat(reached, s.LocalData)}
 	project.IsShipped = origin.Ships
 	start := filepath.Join(project.Root, origin.Start)
 	decide := func(name string) {

@@ -34,16 +34,29 @@ type ReachedHook struct {
 // Name implements hook.Hook.
 func (ReachedHook) Name() string { return "reached" }
 
+// Reached returns those of fsm.Terminal.Reached that an attempt on a machine can get. A sibling may have
+// found others since its copies were chosen.
+func Reached(s *fsm.Spec, node string) []string {
+	if s.Terminal == nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(s.Terminal.Reached), func(name string) bool {
+		provides := func(in fsm.Input) bool { return in.Kind == fsm.TreeDataset && subpath.Within(name, in.Path) }
+		return s.Terminal.Node != node && !slices.ContainsFunc(s.Inputs, provides)
+	})
+}
+
 // Populate implements hook.Populator.
 func (h ReachedHook) Populate(ctx context.Context, o hook.Request) (none hook.Result, _ error) {
-	if o.Spec.Terminal == nil || len(o.Spec.Terminal.Reached) == 0 || o.Spec.Code == "" {
+	reached := Reached(&o.Spec, h.Replica.ID())
+	if len(reached) == 0 || o.Spec.Code == "" {
 		return none, nil
 	}
 	origin, err := h.Code.Origin(o.Spec.Code)
 	if err != nil || len(origin.Roots) == 0 {
 		return none, err
 	}
-	for _, name := range o.Spec.Terminal.Reached { // the outer ones first
+	for _, name := range reached { // the outer ones first
 		below, isReachable := subpath.Rel(name, filepath.Dir(origin.Roots[0]))
 		if inCode, ok := subpath.Rel(name, origin.Roots[0]); ok {
 			below = filepath.Join(layout.CodeDir, inCode)
