@@ -16,8 +16,10 @@ type Written struct {
 	// Kept is the directory of the run that has the files, and Files their number.
 	Kept  string `json:"kept"`
 	Files int    `json:"files,omitempty"`
-	// To is the submitter's path of a directory that cannot follow. Only the files directly in it count.
-	To string `json:"to,omitempty"`
+	// To is the submitter's path of a directory that cannot follow. Only the files in its
+	// subdirectory Below count, or else those directly in it.
+	To    string `json:"to,omitempty"`
+	Below string `json:"below,omitempty"`
 	// Removed is set if the attempt has deleted or renamed something.
 	Removed bool `json:"removed,omitempty"`
 }
@@ -64,7 +66,10 @@ func (v View) ToPutBack(e *Experiment) []Written {
 func (a *Attempt) noteWritten(report []Written) {
 	a.Written = slices.Clone(a.Written)
 	for _, w := range report[:min(len(report), MaxInputs)] {
-		isSame := func(o Written) bool { return o.Tree == w.Tree && (w.Tree != "" || o.Kept == w.Kept) }
+		isSame := func(o Written) bool {
+			isSamePlace := o.Kept == w.Kept && o.Below == w.Below
+			return o.Tree == w.Tree && (w.Tree != "" || isSamePlace)
+		}
 		if i := slices.IndexFunc(a.Written, isSame); i >= 0 {
 			a.Written[i].Files = max(a.Written[i].Files, w.Files)
 			a.Written[i].Removed = a.Written[i].Removed || w.Removed

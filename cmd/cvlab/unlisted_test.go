@@ -187,6 +187,17 @@ show(made)
 		l.sh("rm ~/feat.npy ~/feat.txt")
 	}
 
+	// The users of datasets.load_from_disk test for a directory, so an empty one would not do.
+	for n := range 2 {
+		l.write(fmt.Sprintf(`made = Path(home, "tokenized", "train", "0.arrow")
+if not made.parents[1].exists():
+    made.parent.mkdir(parents=True)
+    made.write_text("%d")
+show(made)`, n))
+		l.expect("--device m2", fmt.Sprintf("read ['%d']", n), n+1)
+		l.sh("echo has $(cat ~/tokenized/train/0.arrow); rm -r ~/tokenized", fmt.Sprint("has ", n))
+	}
+
 	// A training resumes by itself, and soon saves again.
 	for n := range 3 {
 		l.write(fmt.Sprintf(program+"made.write_text('trained')", "runs/b/last.pt", fmt.Sprint(n)))

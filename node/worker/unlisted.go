@@ -55,7 +55,10 @@ func (w *Worker) orUnlisted(ctx context.Context, token fsm.Token, t *task, o out
 	case a == nil:
 	case !a.Unlisted.IsZero():
 		return outcome.Outcome{Class: fsm.ClassPreempted, Code: o.Code, Ran: o.Ran, Usage: o.Usage, Message: a.Unlisted}
-	case verdict.Unverified != "" && o.Class == fsm.ClassCompleted:
+	case o.Class != fsm.ClassCompleted:
+	case verdict.Stale != "":
+		o.Message = fsm.NewWarning(message.New("terminal.leftover_used", "path", verdict.Stale, "node", w.preparer.NodeName))
+	case verdict.Unverified != "":
 		origin := s.Terminal.Node
 		if n := w.replica.View().Node(origin); n != nil {
 			origin = n.Name

@@ -25,7 +25,10 @@ import (
 	"github.com/deveronica/cvlab/fsm/lib/subpath"
 )
 
-const writeEvents = unix.FAN_MODIFY | unix.FAN_CLOSE_WRITE
+const (
+	writeEvents  = unix.FAN_MODIFY | unix.FAN_CLOSE_WRITE
+	sharedMemory = "/dev/shm"
+)
 
 // Watcher keeps the places.Seen of a job up to date.
 type Watcher struct {
@@ -66,6 +69,9 @@ func Start(pid int, list []mounts.Mount, state string, env []string) (*Watcher, 
 		if err != nil && !errors.Is(err, unix.ENOENT) { // or another mount hides it
 			w.Miss()
 		}
+	}
+	if w.reads.covers(sharedMemory) { // without writes, of which a loader's workers make one for each batch
+		_ = unix.FanotifyMark(fd, unix.FAN_MARK_ADD|unix.FAN_MARK_MOUNT, unix.FAN_CLOSE_NOWRITE, unix.AT_FDCWD, proc.Of(pid).Path("root")+sharedMemory)
 	}
 	_ = w.stored.Write(state) // without it, the node searches
 	return w, nil

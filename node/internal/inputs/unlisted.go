@@ -100,9 +100,13 @@ func (a *API) Unlisted(ctx context.Context, c unlisted.Check) (verdict unlisted.
 func (a *API) setAside(ctx context.Context, user string, c unlisted.Check, uses []unlisted.Use, verdict *unlisted.Verdict) error {
 	return a.asUser(ctx, user, func() error {
 		for _, u := range uses {
-			aside, ok := c.SetAside(u)
-			if ok && u.Leftover && verdict.Aside == "" {
-				verdict.Differs = u.Path
+			path, aside, err := c.SetAside(u)
+			switch {
+			case !u.Leftover:
+			case err != nil:
+				verdict.Stale = path
+			case verdict.Aside == "":
+				verdict.Differs = c.AtOrigin(path)
 				verdict.Aside = aside
 				verdict.Leftover = true
 				verdict.IsTainted = true

@@ -40,8 +40,12 @@ func ListWritten(ctx context.Context, source runaccess.Source, a *fsm.Attempt, w
 		add := func(f runs.File, link string) {
 			name, ok := strings.CutPrefix(f.Path, runs.EscapePath(w.Kept)+"/")
 			_, uncopied := runs.Uncopied(f.Path)
-			isOther := w.To != "" && (strings.Contains(name, "/") || uncopied != "")
-			isOwnCode := w.Tree == "" && places.IsCode(name)
+			isListed := !strings.Contains(name, "/")
+			if w.Below != "" {
+				isListed = strings.HasPrefix(name, runs.EscapePath(w.Below)+"/")
+			}
+			isOther := w.To != "" && (!isListed || uncopied != "")
+			isOwnCode := w.Tree == "" && w.To == "" && places.IsCode(name)
 			if ok && !isOther && !isOwnCode && !f.Input {
 				found = append(found, WrittenFile{f, runs.UnescapePath(name), page.Modes[f.Path], link, runs.OfRank(a, page.Rank)})
 			}

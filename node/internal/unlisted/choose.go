@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/runs/saves"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/lib/codepath"
@@ -85,6 +86,9 @@ func (q Question) Choose() (chosen Choice) {
 		if !q.isUnwanted(u) {
 			path = q.pathFor(u)
 		} else if path = q.coverFor(u); path == "" {
+			if u.MayTestDir {
+				u.Missing = outermostMissing(filepath.Dir(u.Path))
+			}
 			chosen.Aside = append(chosen.Aside, u)
 		}
 		if path != "" {
@@ -132,7 +136,7 @@ func (q Question) isUnwanted(u Use) bool {
 	case u.Tainted:
 		return !exists || isOutput
 	}
-	return !exists && (IsCommon(dir, q.Home) || !q.lacksOthersIn(dir))
+	return !exists && (isCommon(dir, q.Home) || !q.lacksOthersIn(dir))
 }
 
 // coverFor returns a directory whose copy would hide a leftover, or "".
@@ -143,13 +147,22 @@ func (q Question) coverFor(u Use) string {
 	}
 	_, _, exists := madeAt(u.Path)
 	hasRoom := len(q.Copied) < maxCovers
-	if exists || !hasRoom || !q.mayHide(dir) || q.lacksOthersIn(dir) {
+	wouldMislead := u.MayTestDir && outermostMissing(dir) != ""
+	if exists || wouldMislead || !hasRoom || !q.mayHide(dir) || q.lacksOthersIn(dir) {
 		return ""
 	}
 	if isCheap := q.mayFollow(dir) || isSmall(dir); isCheap && os.MkdirAll(dir, 0o755) == nil {
 		return dir
 	}
 	return ""
+}
+
+// outermostMissing returns the outermost of a directory and its ancestors that does not exist, or "".
+func outermostMissing(dir string) (missing string) {
+	for ; !fsutil.Exists(dir); dir = filepath.Dir(dir) {
+		missing = dir
+	}
+	return missing
 }
 
 // isInput reports whether a run depends on a path that is named like an output. It does not on one that
@@ -239,7 +252,7 @@ func (q Question) mayFollow(dir string) bool {
 // mayHide reports whether a copy may take the place of a directory.
 func (q Question) mayHide(dir string) bool {
 	holdsFixed := slices.ContainsFunc(q.Fixed, func(path string) bool { return subpath.Within(path, dir) })
-	return !holdsFixed && !IsCommon(dir, q.Home)
+	return !holdsFixed && !isCommon(dir, q.Home)
 }
 
 // holdsData reports whether a directory holds neither libraries nor the outputs of trainings.

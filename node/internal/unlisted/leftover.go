@@ -23,6 +23,7 @@ import (
 )
 
 const (
+	sharedMemory = "/dev/shm"
 	// clockSlack covers the granularity of file times.
 	clockSlack = 20 * time.Millisecond
 	// maxTrace limits what is read of a Trace, which its user can replace.
@@ -52,6 +53,25 @@ func (c Check) Created() (paths []string) {
 	return paths
 }
 
+// madeInMemory returns what the attempt has read in sharedMemory, if that is newer than its start. Writes
+// there are not watched, because a loader's workers make one for each batch.
+func (c Check) madeInMemory() (paths []string) {
+	for _, r := range c.Reads {
+		if !subpath.Within(r.Path, sharedMemory) {
+			continue
+		}
+		// The outermost path stands for the files that the record of reads omits.
+		made := ""
+		for at := r.Path; at != sharedMemory && bornAt(at).After(c.Began); at = filepath.Dir(at) {
+			made = at
+		}
+		if made != "" {
+			paths = append(paths, made)
+		}
+	}
+	return paths
+}
+
 // Record updates the attempt's Trace, given the paths that it was seen to write.
 func (c Check) Record(written []string) error {
 	chosen := map[string]bool{}
@@ -61,7 +81,7 @@ func (c Check) Record(written []string) error {
 		}
 	}
 	t := c.Self
-	t.Paths = slices.DeleteFunc(slices.Concat(written, c.Created()), func(path string) bool {
+	t.Paths = slices.DeleteFunc(slices.Concat(written, c.Created(), c.madeInMemory()), func(path string) bool {
 		isChosen := chosen[path] || chosen[filepath.Dir(path)]
 		isKnown := isIn(path, c.Known) && !subpath.Within(path, c.Home)
 		isData := !isKnown && c.mayBeData(c.AtOrigin(path), isChosen)
@@ -138,17 +158,26 @@ func (c Check) history() history {
 
 // writer returns the Trace of the user's attempt that has written a file at a time.
 func (h history) writer(path string, written time.Time) (Trace, bool) {
-	real, _ := filepath.EvalSymlinks(path) // as the supervisor reports it
-	for _, stored := range h.traces() {
-		if written.Before(stored.began) || written.After(stored.until) {
-			continue
-		}
-		if t := stored.read(); t.User == h.Self.User && (isIn(path, t.Paths) || isIn(real, t.Paths)) {
-			return t, true
-		}
+	if stored := h.find(path, written); stored != nil {
+		return stored.read(), true
 	}
 	return Trace{}, false
 }
+
+func (h history) find(path string, written time.Time) *storedTrace {
+	real, _ := filepath.EvalSymlinks(path) // as the supervisor reports it
+	for _, stored := range h.traces() {
+		if !stored.spans(written) {
+			continue
+		}
+		if t := stored.read(); t.User == h.Self.User && (isIn(path, t.Paths) || isIn(real, t.Paths)) {
+			return &stored
+		}
+	}
+	return nil
+}
+
+func (t storedTrace) spans(at time.Time) bool { return !at.Before(t.began) && !at.After(t.until) }
 
 // judge returns Use.Leftover and Use.Tainted for a file that an attempt has made at a time.
 func (c Check) judge(writer Trace, made time.Time) (isLeftover, isTainted bool) {
@@ -159,44 +188,4 @@ func (c Check) judge(writer Trace, made time.Time) (isLeftover, isTainted bool) 
 	// Runs that a shell's loop has submitted share a cache, like those of a sweep.
 	isSibling := a != nil && writer.Code == c.Self.Code && (a.Open() || a.EndedAt.After(c.Since))
 	return made.Before(c.Since) && !isSibling, false
-}
-
-// SetAside renames a file that no copy can hide, and returns the new name. It returns "" if the file
-// is gone, or has been replaced by a run that is still valid. It reports false if the file must stay,
-// because no run has created it.
-func (c Check) SetAside(u Use) (aside string, ok bool) {
-	path := c.Local(u.Path, u)
-	var st unix.Statx_t
-	if unix.Statx(unix.AT_FDCWD, path, 0, unix.STATX_BTIME, &st) != nil {
-		return "", true
-	}
-	born := time.Unix(st.Btime.Sec, int64(st.Btime.Nsec))
-	t, found := c.history().writer(path, born)
-	switch {
-	case found && t.Token == c.Self.Token, u.Created:
-	case born.After(c.Began):
-		return "", true
-	case !found:
-		return "", false
-	}
-	aside = fmt.Sprintf("%s.discarded-%d-%d", path, c.Attempt.Experiment, c.Attempt.Number)
-	if os.Rename(path, aside) != nil {
-		return "", true // the run fails in the end, unless it starts elsewhere
-	}
-	return aside, true
-}
-
-// IsCommon reports whether a directory holds too much else to follow a run, like a home or /tmp.
-func IsCommon(dir, home string) bool {
-	isDisk := filepath.Dir(dir) == "/"
-	isSettings := slices.Contains([]string{".cache", ".config", ".local"}, filepath.Base(dir))
-	return isDisk || isSettings || localdata.IsGeneral(dir, home)
-}
-
-// Returns reports whether a file may be put back from a directory that IsCommon. It becomes a result
-// on the way, so it must not be private.
-func (c Check) Returns(path string) bool {
-	info, err := os.Stat(path)
-	isByProduct := places.IsHousekeeping(path) || places.IsCode(path) || localdata.IsVolatile(path)
-	return err == nil && info.Mode()&0o044 != 0 && !isByProduct && localdata.IsUsersFile(path, c.Home) && !localdata.HasCredentials(path)
 }

@@ -17,10 +17,10 @@ func afterWriter(t *testing.T) (c Check, file string) {
 	c = Check{Attempt: &fsm.Attempt{Experiment: 2, Number: 1}, Traces: t.TempDir(), Began: time.Now()}
 	c.Self = Trace{Token: fsm.Token{Index: 1}, User: "ana", Program: "train.py", Code: "a"}
 	c.State = func(fsm.Token) *fsm.Attempt { return nil }
-	c.Home = makeHome(t, "x.npy own.npy")
+	c.Home = makeHome(t, "x.npy own.npy feats/a/1.npy feats/2.npy")
 	c.OriginHome = c.Home
 	file = filepath.Join(c.Home, "x.npy")
-	if err := c.Record([]string{file}); err != nil {
+	if err := c.Record([]string{file, c.Home + "/feats/a/1.npy"}); err != nil {
 		t.Fatal(err)
 	}
 	c.Self.Token.Index++
@@ -87,11 +87,14 @@ func TestALeftoverIsHiddenOrSetAside(t *testing.T) {
 
 func TestOnlyWhatARunHasCreatedIsSetAside(t *testing.T) {
 	c, file := afterWriter(t)
-	if aside, ok := c.SetAside(Use{Path: c.Home + "/own.npy"}); ok {
+	if _, aside, err := c.SetAside(Use{Path: c.Home + "/own.npy"}); err == nil {
 		t.Errorf("the machine's own file is now %q", aside)
 	}
+	if err := os.RemoveAll(c.Home + "/feats"); err != nil {
+		t.Fatal(err)
+	}
 	c.Prune(time.Now())
-	aside, _ := c.SetAside(Use{Path: file})
+	_, aside, _ := c.SetAside(Use{Path: file})
 	if text, err := os.ReadFile(aside); string(text) != "x.npy" {
 		t.Errorf("%q has %q: %v", aside, text, err)
 	}
@@ -103,5 +106,27 @@ func TestOnlyWhatARunHasCreatedIsSetAside(t *testing.T) {
 	c.Prune(time.Now().Add(24 * time.Hour))
 	if left, _ := os.ReadDir(c.Traces); len(left) > 0 {
 		t.Errorf("%v has outlived its files", left)
+	}
+}
+
+// The users of datasets.load_from_disk test for its directory.
+func TestADirectoryThatTheProgramTestsForIsSetAsideWhole(t *testing.T) {
+	c, _ := afterWriter(t)
+	q := Question{Home: t.TempDir()}
+	c.OriginHome = q.Home
+	c.IsPython = true
+	c.Reads = []places.Access{{Path: c.Home + "/feats", Source: places.Named}, {Path: c.Home + "/feats/a/1.npy", Read: true}}
+	q.Uses = c.Select()
+	chosen := q.Choose()
+	if made, _ := os.ReadDir(q.Home); len(made) > 0 || len(chosen.Aside) != 1 {
+		t.Fatalf("got %+v, and the submitter has %v", chosen, made)
+	}
+	running := c
+	running.State = func(fsm.Token) *fsm.Attempt { return &fsm.Attempt{State: fsm.AttemptStarted} }
+	if _, aside, err := running.SetAside(chosen.Aside[0]); err == nil {
+		t.Errorf("the directory of a running attempt is now %q", aside)
+	}
+	if path, _, err := c.SetAside(chosen.Aside[0]); path != c.Home+"/feats" || err != nil {
+		t.Errorf("has set aside %q: %v", path, err)
 	}
 }

@@ -46,6 +46,8 @@ type Check struct {
 	Failed bool
 	// IsAtOrigin is set if it has the submitter's own files at all absolute paths.
 	IsAtOrigin bool
+	// IsPython is set if its command runs only Python, whose tests for paths are recorded.
+	IsPython bool
 	// Project is set if it has a copy of the submitter's code.
 	Project *Project
 	// Self is its Trace, and Traces the directory with those of its account, or "".
@@ -69,8 +71,8 @@ type Verdict struct {
 	Leftover bool
 	Aside    string
 	Equal    []string
-	// Unverified is a file that it has read, if the comparison has failed.
-	Unverified string
+	// Unverified is a file that it has read, if the comparison has failed, and Stale one for ErrMustStay.
+	Unverified, Stale string
 }
 
 // Use is a path that may be data of a run.
@@ -92,6 +94,10 @@ type Use struct {
 	ByRun    bool `json:"by_run,omitempty"`
 	Leftover bool `json:"leftover,omitempty"`
 	Tainted  bool `json:"tainted,omitempty"`
+	// MayTestDir is set if the program may take an empty directory for a leftover's complete one. Missing
+	// is then the outermost of its directories that the submitter lacks.
+	MayTestDir bool   `json:"may_test_dir,omitempty"`
+	Missing    string `json:"missing,omitempty"`
 	// Dir is set for a directory of the run's machine.
 	Dir bool `json:"dir,omitempty"`
 	// Age is how long the attempt had run.
@@ -134,12 +140,14 @@ func (c Check) Select() (uses []Use) {
 			isOwn := writer.Program == c.Self.Program || (tested[r.Path] && !use.isOutput(c.OriginHome))
 			if use.ByRun && isOwn && (r.Read || tested[r.Path]) {
 				use.Leftover, use.Tainted = c.judge(writer, version)
+				mayTestDir := !c.IsPython || hasAncestorIn(tested, r.Path)
+				use.MayTestDir = mayTestDir && !tested[r.Path] && !use.isOutput(c.OriginHome)
 			}
 		}
-		switch {
+		switch isEarlyMiss := r.Absent && r.Source == places.Named && use.Age < earlyTime; {
 		case r.Absent && !exists:
 			use.Needed = c.Failed
-		case r.Absent && r.Source == places.Named && !isDir && use.Age < earlyTime:
+		case isEarlyMiss && (!isDir || c.readsBelow(r.Path, c.Began.Add(earlyTime))):
 			use.Created = true
 		case use.Leftover:
 		case r.Absent || !exists || !made.Before(c.Since):
@@ -156,6 +164,13 @@ func (c Check) Select() (uses []Use) {
 	})
 }
 
+func hasAncestorIn(dirs map[string]bool, path string) bool {
+	for path != "/" && !dirs[filepath.Dir(path)] {
+		path = filepath.Dir(path)
+	}
+	return path != "/"
+}
+
 // merged returns the first use of each path, with what the later ones add.
 func merged(uses []Use) (first []Use) {
 	index := map[string]int{}
@@ -168,6 +183,7 @@ func merged(uses []Use) (first []Use) {
 		}
 		first[i].Read = first[i].Read || u.Read
 		first[i].ByRun = first[i].ByRun || u.ByRun
+		first[i].MayTestDir = first[i].MayTestDir || u.MayTestDir
 		first[i].Leftover = first[i].Leftover || u.Leftover
 		first[i].Tainted = first[i].Tainted || u.Tainted
 	}
@@ -209,9 +225,9 @@ func (c Check) mayBeData(path string, isChosen bool) bool {
 		rest = path
 	}
 	rest = "/" + strings.TrimPrefix(rest, "/")
-	isOfLibraries := strings.Contains(rest, "/.") || (!isInHome && isIn(rest, []string{"/tmp", "/var", "/opt", "/snap", "/nix", "/dev/shm"}))
+	isOfLibraries := strings.Contains(rest, "/.") || (!isInHome && isIn(rest, []string{"/tmp", "/var", "/opt", "/snap", "/nix", sharedMemory}))
 	isCalledData := slices.ContainsFunc(strings.Split(rest, "/"), codepath.IsDataName) && !isIn(rest, []string{"/.cache", "/.local"})
-	isLoose := slices.Contains([]string{"/tmp", "/var/tmp", "/dev/shm", "/.cache"}, filepath.Dir(rest)) && filepath.Ext(rest) != ""
+	isLoose := slices.Contains([]string{"/tmp", "/var/tmp", sharedMemory, "/.cache"}, filepath.Dir(rest)) && filepath.Ext(rest) != ""
 	// The examples of transformers save below /tmp, and resume from there.
 	isSave := subpath.Within(rest, "/tmp") && saves.IsNamedSave(rest)
 	return isChosen || !isOfLibraries || isCalledData || isLoose || isSave

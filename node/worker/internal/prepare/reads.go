@@ -131,8 +131,12 @@ func (p *Preparer) Reads(a *fsm.Attempt, s *fsm.Spec, user *account.Account) unl
 		c.Project = p.projectOf(s, dir, had.Reached)
 	}
 	isPython := len(text) > 0
+	isOtherScript := func(name string) bool { return cmdline.IsScript(name) && filepath.Ext(name) != ".py" }
+	words := cmdline.CommandWords(s)
+	c.IsPython = isPython && s.Shell == "" && !slices.Contains(s.Command, "-c") && !slices.ContainsFunc(words, isOtherScript)
 	for _, r := range places.ReadSeen(workdir.State(dir)).Reads {
-		if !isPython && subpath.Within(r.Path, "/tmp") { // the libraries with caches there are Python's
+		isTemporary := subpath.Within(r.Path, "/tmp") || subpath.Within(r.Path, "/dev/shm")
+		if !isPython && isTemporary { // the libraries with caches there are Python's
 			r.Source = places.BelowNamed
 		}
 		c.Reads = append(c.Reads, r)

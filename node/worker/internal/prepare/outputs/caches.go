@@ -2,50 +2,55 @@ package outputs
 
 import (
 	"maps"
-	"path/filepath"
 	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/internal/unlisted"
 )
 
-// maxCache bounds the bytes of a cache that is put back, since the run holds its GPUs during the copy.
-const maxCache = 10 << 30
+// cache is an unlisted.Cache with the versions of its files.
+type cache struct {
+	report fsm.Written
+	files  []*outsideFile
+}
 
-// cachesAmong returns the files of each directory that cannot follow a run, if the program has looked
-// for one of them and then created it. The others may be parts of that cache. It must be called with the
-// job's permissions.
-func cachesAmong(files []*outsideFile, created []string, reads unlisted.Check) map[string][]*outsideFile {
-	caches := map[string][]*outsideFile{}
-	for _, name := range created {
-		if dir := filepath.Dir(name); unlisted.IsCommon(dir, reads.Home) && reads.Returns(name) {
-			caches[dir] = nil
-		}
+// findCaches returns the caches of an attempt. found are the files that keeper.find knows. It must be called
+// with the job's permissions.
+func findCaches(reads unlisted.Check, o observed, found []*outsideFile) (all []cache) {
+	if len(reads.Reads) == 0 {
+		return nil
 	}
-	for _, f := range files {
-		dir := filepath.Dir(f.path)
-		if _, isWanted := caches[dir]; isWanted && reads.Returns(f.path) {
-			caches[dir] = append(caches[dir], f)
-		}
+	known := map[string]*outsideFile{}
+	for _, f := range found {
+		known[f.path] = f
 	}
-	return caches
+	for _, c := range reads.Caches(slices.Collect(maps.Keys(o.writes))) {
+		one := cache{report: fsm.Written{Kept: runs.OutsideDir + c.Dir, To: reads.AtOrigin(c.Dir), Below: c.Below, Files: len(c.Files)}}
+		for _, name := range c.Files {
+			if known[name] == nil {
+				var st unix.Stat_t
+				isGone := unix.Lstat(name, &st) != nil
+				known[name] = &outsideFile{path: name, inode: st.Ino, size: st.Size, modified: time.Unix(st.Mtim.Unix()), isShared: isGone}
+			}
+			one.files = append(one.files, known[name])
+		}
+		all = append(all, one)
+	}
+	return all
 }
 
 // toPutBack returns the files of the caches that only this attempt has written, apart from those that
 // are saved anyway, and their report.
-func toPutBack(caches map[string][]*outsideFile, saved []*outsideFile, reads unlisted.Check) (units [][]*outsideFile, written []fsm.Written) {
-	for _, dir := range slices.Sorted(maps.Keys(caches)) {
-		files := caches[dir]
-		var size int64
-		for _, f := range files {
-			size += f.size
+func toPutBack(caches []cache, saved []*outsideFile) (units [][]*outsideFile, written []fsm.Written) {
+	for _, c := range caches {
+		if !slices.ContainsFunc(c.files, func(f *outsideFile) bool { return f.isShared }) {
+			written = append(written, c.report)
+			units = append(units, slices.DeleteFunc(slices.Clone(c.files), func(f *outsideFile) bool { return slices.Contains(saved, f) }))
 		}
-		if len(files) == 0 || size > maxCache || slices.ContainsFunc(files, func(f *outsideFile) bool { return f.isShared }) {
-			continue
-		}
-		written = append(written, fsm.Written{Kept: runs.OutsideDir + dir, To: reads.AtOrigin(dir), Files: len(files)})
-		units = append(units, slices.DeleteFunc(slices.Clone(files), func(f *outsideFile) bool { return slices.Contains(saved, f) }))
 	}
 	return units, written
 }

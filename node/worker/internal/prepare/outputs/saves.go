@@ -67,25 +67,22 @@ func (h *Hook) KeepSaves(ctx context.Context, a *fsm.Attempt, user *account.Acco
 	o := h.observe(a)
 	earlier := WrittenBefore(h.Node, a)
 	var units [][]*outsideFile
-	var caches map[string][]*outsideFile
+	var caches []cache
 	if len(o.writes)+len(earlier.Saves)+len(reads.Reads) > 0 {
 		find := func() {
-			created := reads.Created()
-			for _, name := range created {
-				if _, isSeen := o.writes[name]; !isSeen { // the hooks miss the writes of C libraries
-					o.writes[name] = places.Write{}
-				}
-			}
 			found := k.find(o, earlier)
 			units = intoUnits(found)
-			caches = cachesAmong(found, created, reads)
+			caches = findCaches(reads, o, found)
 		}
 		if err := user.Do(find); err != nil {
 			return err
 		}
 	}
 	saved := slices.Concat(units...)
-	files := slices.Concat(saved, slices.Concat(slices.Collect(maps.Values(caches))...))
+	files := slices.Clone(saved)
+	for _, c := range caches {
+		files = append(files, c.files...)
+	}
 	if len(files) == 0 && class == fsm.ClassCompleted {
 		return nil
 	}
@@ -97,7 +94,7 @@ func (h *Hook) KeepSaves(ctx context.Context, a *fsm.Attempt, user *account.Acco
 			err = backoff.Sleep(ctx, min(rivalDelay, time.Until(newest.modified.Add(rivalDelay))))
 		}
 		h.compareWithRivals(a, files, k.places.Made)
-		more, written := toPutBack(caches, saved, reads)
+		more, written := toPutBack(caches, saved)
 		err = errors.Join(err, k.copyAll(ctx, append(units, more...), class == fsm.ClassPaused))
 		if err == nil && len(written) > 0 {
 			err = h.Remark(a, func(r *outcome.Remarks) { r.Written = append(r.Written, written...) })
