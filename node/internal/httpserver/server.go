@@ -91,6 +91,7 @@ func (f *Server) Run(ctx context.Context) error {
 	sorted := newHandoff(f.listener.Addr())
 	g, gctx := errgroup.WithContext(ctx)
 	f.server.BaseContext = func(net.Listener) context.Context { return gctx }
+	f.server.Handler = untilDone(gctx, f.server.Handler)
 	g.Go(func() error { return f.accept(gctx, sorted) })
 	g.Go(func() error { return serving(f.server.Serve(sorted)) })
 	g.Go(func() error {
@@ -104,6 +105,17 @@ func (f *Server) Run(ctx context.Context) error {
 		return nil
 	})
 	return g.Wait()
+}
+
+// untilDone drops the requests that arrive after ctx has ended, which their clients then repeat. A write
+// no longer waits for this node's replica by then, so a read might lack one that has been acknowledged.
+func untilDone(ctx context.Context, h http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if ctx.Err() != nil {
+			panic(http.ErrAbortHandler)
+		}
+		h.ServeHTTP(w, r)
+	})
 }
 
 func serving(err error) error {

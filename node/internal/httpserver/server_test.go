@@ -1,6 +1,7 @@
 package httpserver
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"crypto/tls"
@@ -199,6 +200,43 @@ func TestSilentClientIsClosedAndHoldsNobodyUp(t *testing.T) {
 	}
 	if _, err := silent.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
 		t.Errorf("read %v, want the end", err)
+	}
+}
+
+// slowListener delays the server's shutdown, as a busy machine may.
+type slowListener struct {
+	net.Listener
+	release chan struct{}
+}
+
+func (l slowListener) Close() error {
+	<-l.release
+	return l.Listener.Close()
+}
+
+func TestNoRequestBeginsAfterOthersWereCutShort(t *testing.T) {
+	ctx, stop := context.WithCancel(t.Context())
+	d := newDoor(t, func(_ http.ResponseWriter, r *http.Request) { stop(); <-r.Context().Done() })
+	release := make(chan struct{})
+	d.listener = slowListener{d.listener, release}
+	var running sync.WaitGroup
+	running.Go(func() { _ = d.Run(ctx) })
+	defer running.Wait()
+	defer close(release)
+
+	c := d.dial()
+	answers := bufio.NewReader(c)
+	for _, isAnswered := range []bool{true, false} {
+		if _, err := io.WriteString(c, "GET / HTTP/1.1\r\nHost: localhost\r\n\r\n"); err != nil {
+			t.Fatal(err)
+		}
+		resp, err := http.ReadResponse(answers, nil)
+		if err == nil {
+			resp.Body.Close()
+		}
+		if isAnswered != (err == nil) {
+			t.Fatalf("error %v, want an answer: %v", err, isAnswered)
+		}
 	}
 }
 
