@@ -50,9 +50,10 @@ func (a *API) Unlisted(ctx context.Context, c unlisted.Check) (verdict unlisted.
 		// A new attempt gets the data without holding a GPU, so a longer comparison would save nothing.
 		request := digestRequest{User: e.User, Path: d.Path, Limit: max(leastCompareTime, inside[0].Age)}
 		local := request
-		local.Path = c.Local(d.Path, inside[0])
+		local.Path = inside[0].Local(d.Path)
 		isLeftover := slices.ContainsFunc(inside, func(u unlisted.Use) bool { return u.Leftover })
-		if !isLeftover && !d.File {
+		download := slices.IndexFunc(inside, func(u unlisted.Use) bool { return u.Path == d.Path && u.Follows != "" })
+		if !isLeftover && download < 0 && !d.File {
 			local.SkipAfter = c.Since
 		}
 		var same bool
@@ -68,6 +69,9 @@ func (a *API) Unlisted(ctx context.Context, c unlisted.Check) (verdict unlisted.
 		if verdict.Differs == "" {
 			verdict.Differs = d.Path
 			verdict.Leftover = isLeftover
+		}
+		if download >= 0 {
+			d = fsm.Directory{Path: inside[download].Follows}
 		}
 		verdict.Follow = append(verdict.Follow, d)
 		verdict.IsTainted = verdict.IsTainted || hasOther

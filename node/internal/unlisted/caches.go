@@ -36,7 +36,7 @@ var ErrMustStay = errors.New("the leftover must stay")
 // that is the same run's. It returns the old and the new name. The latter is "" if the file is gone, or
 // has been replaced by a run that is still valid.
 func (c Check) SetAside(u Use) (path, aside string, _ error) {
-	file := c.Local(u.Path, u)
+	file := u.Here
 	if _, err := os.Stat(file); err != nil {
 		return file, "", nil //nolint:nilerr // a sibling has been faster
 	}
@@ -53,7 +53,7 @@ func (c Check) SetAside(u Use) (path, aside string, _ error) {
 	path = file
 	if u.Missing != "" {
 		path = ""
-		for dir := filepath.Dir(file); subpath.Within(dir, c.Local(u.Missing, u)) && h.isOfOneRun(dir, file); dir = filepath.Dir(dir) {
+		for dir := filepath.Dir(file); subpath.Within(dir, u.Local(u.Missing)) && h.isOfOneRun(dir, file); dir = filepath.Dir(dir) {
 			path = dir
 		}
 	}

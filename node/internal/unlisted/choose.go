@@ -83,7 +83,9 @@ func (q Question) Choose() (chosen Choice) {
 			continue
 		}
 		path := ""
-		if !q.isUnwanted(u) {
+		if u.Follows != "" {
+			chosen.Follow = append(chosen.Follow, q.downloadFor(u)...)
+		} else if !q.isUnwanted(u) {
 			path = q.pathFor(u)
 		} else if path = q.coverFor(u); path == "" {
 			if u.MayTestDir {

@@ -87,6 +87,7 @@ func (c Check) Record(written []string) error {
 		isData := !isKnown && c.mayBeData(c.AtOrigin(path), isChosen)
 		return !isData && !isInView(path)
 	})
+	t.Paths = append(t.Paths, c.downloaded()...)
 	if t.Paths = slices.Compact(slices.Sorted(slices.Values(t.Paths))); len(t.Paths) == 0 {
 		return nil
 	}

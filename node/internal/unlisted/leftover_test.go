@@ -87,14 +87,14 @@ func TestALeftoverIsHiddenOrSetAside(t *testing.T) {
 
 func TestOnlyWhatARunHasCreatedIsSetAside(t *testing.T) {
 	c, file := afterWriter(t)
-	if _, aside, err := c.SetAside(Use{Path: c.Home + "/own.npy"}); err == nil {
+	if _, aside, err := c.SetAside(Use{Here: c.Home + "/own.npy"}); err == nil {
 		t.Errorf("the machine's own file is now %q", aside)
 	}
 	if err := os.RemoveAll(c.Home + "/feats"); err != nil {
 		t.Fatal(err)
 	}
 	c.Prune(time.Now())
-	_, aside, _ := c.SetAside(Use{Path: file})
+	_, aside, _ := c.SetAside(Use{Here: file})
 	if text, err := os.ReadFile(aside); string(text) != "x.npy" {
 		t.Errorf("%q has %q: %v", aside, text, err)
 	}

@@ -38,6 +38,10 @@ type Check struct {
 	Reads   []places.Access
 	// Known are the directories that need no comparison, and Equal those that have passed it.
 	Known, Equal []string
+	// Inputs are those of the former that the submission provides.
+	Inputs []string
+	// Downloads are the libraries' caches, which may lie in the other ones.
+	Downloads []localdata.Cache
 	// Home is its home directory, which stands for OriginHome, that of the terminal.
 	Home, OriginHome string
 	// Began is its start, and Since the submission. Runs have written what is newer.
@@ -77,9 +81,11 @@ type Verdict struct {
 
 // Use is a path that may be data of a run.
 type Use struct {
-	// Path is as on the submitting machine, and Moved is set if the run has it in another home.
-	Path  string `json:"path"`
-	Moved bool   `json:"moved,omitempty"`
+	// Path is as on the submitting machine, and Here as the run has used it, if that was by an absolute path.
+	Path string `json:"path"`
+	Here string `json:"here,omitempty"`
+	// Follows is set for a library's download. It is the directory that follows if Path differs.
+	Follows string `json:"follows,omitempty"`
 	// InRun is its path in the run directory, if the run has looked for it there.
 	InRun string `json:"in_run,omitempty"`
 	// Absent is as in places.Access, and Needed is set if the run may have failed because of that.
@@ -119,9 +125,15 @@ func (c Check) Select() (uses []Use) {
 			uses = append(uses, c.missedInRun(r)...)
 			continue
 		}
-		use := Use{Path: c.AtOrigin(r.Path), Absent: r.Absent, Age: r.At.Sub(c.Began)}
-		use.Moved = use.Path != r.Path
-		if !filepath.IsAbs(r.Path) || isIn(use.Path, c.Known) || !c.mayBeData(use.Path, chosen[r.Path]) || localdata.ServerOf(mounts, r.Path) != "" {
+		if !filepath.IsAbs(r.Path) || localdata.ServerOf(mounts, r.Path) != "" {
+			continue
+		}
+		if downloads, isDownload := history.downloadsAt(r); isDownload {
+			uses = append(uses, downloads...)
+			continue
+		}
+		use := Use{Path: c.AtOrigin(r.Path), Here: r.Path, Absent: r.Absent, Age: r.At.Sub(c.Began)}
+		if isIn(use.Path, c.Known) || !c.mayBeData(use.Path, chosen[r.Path]) {
 			continue
 		}
 		real, err := filepath.EvalSymlinks(r.Path)
@@ -198,12 +210,10 @@ func (c Check) AtOrigin(path string) string {
 	return path
 }
 
-// Local returns where the run has used a path of the submitting machine, given a use in it.
-func (c Check) Local(path string, u Use) string {
-	if rest, ok := subpath.Rel(path, c.OriginHome); ok && u.Moved {
-		return filepath.Join(c.Home, rest)
-	}
-	return path
+// Local returns where the run has the path of a use, or one of its ancestors.
+func (u Use) Local(path string) string {
+	rest, _ := subpath.Rel(u.Path, path)
+	return filepath.Clean(strings.TrimSuffix(u.Here, rest))
 }
 
 func isIn(path string, dirs []string) bool {

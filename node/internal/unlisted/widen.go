@@ -22,6 +22,10 @@ func (q Question) Widen(found []fsm.Directory) (wider []fsm.Directory) {
 		if slices.ContainsFunc(wider, func(o fsm.Directory) bool { return subpath.Within(d.Path, o.Path) }) {
 			continue
 		}
+		if slices.ContainsFunc(q.Uses, func(u Use) bool { return u.Follows == d.Path }) {
+			wider = append(wider, d)
+			continue
+		}
 		for size := sizeOf(d.Path, math.MaxInt64); !d.File && q.mayBeDataset(filepath.Dir(d.Path)); d.Path = filepath.Dir(d.Path) {
 			limit := maxGrowth * size
 			if size = sizeOf(filepath.Dir(d.Path), limit); size > limit {

@@ -36,6 +36,7 @@ func (p *Preparer) hooks(resumer *resume.Hook) []hook.Hook {
 		datasets.ReachedHook{Node: p.Node, Code: p.code},
 		outputs.OwnHook{Node: p.Node, Code: p.code},
 		resumer,
+		readsHook{p}, // before the variables of the libraries' caches lead to datasets
 		&datasets.Hook{Node: p.Node, Code: p.code, Layers: p.layers},
 		p.script,
 		p.environments,
@@ -43,7 +44,6 @@ func (p *Preparer) hooks(resumer *resume.Hook) []hook.Hook {
 		p.shells,
 		&outputs.Hook{Node: p.Node, Predecessors: predecessors},
 		pathHook{p.Node},
-		readsHook{p},
 		p.containers,
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
+	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/executor/lib/places"
 	"github.com/deveronica/cvlab/executor/lib/workdir"
 	"github.com/deveronica/cvlab/fsm"
@@ -32,14 +33,20 @@ const maxReadsFile = 16 << 20
 // given is what an attempt has started with. Its spec gains the data that its siblings find later, which
 // it has not had.
 type given struct {
-	Known   []string `json:"known"`
-	Reached []string `json:"reached,omitempty"`
+	Known     []string          `json:"known"`
+	Inputs    []string          `json:"inputs,omitempty"`
+	Reached   []string          `json:"reached,omitempty"`
+	Downloads []localdata.Cache `json:"downloads,omitempty"`
 }
 
 const givenNote = "given.json"
 
 func (p *Preparer) givenBy(s *fsm.Spec) given {
-	return given{Known: p.knownPaths(s), Reached: datasets.Reached(s, p.Replica.ID())}
+	inputs := slices.Clone(s.LocalData)
+	for _, in := range s.Inputs {
+		inputs = append(inputs, in.Path)
+	}
+	return given{Known: p.knownPaths(s, inputs), Inputs: inputs, Reached: datasets.Reached(s, p.Replica.ID())}
 }
 
 // readsHook asks the supervisor and the Python hooks to record what a run reads besides its inputs.
@@ -53,7 +60,10 @@ func (h readsHook) Prestart(_ context.Context, o hook.Request) (res hook.Result,
 	if !o.Spec.RecordsReads() {
 		return res, nil
 	}
-	if err := h.Dirs.WriteNote(o.Attempt.Experiment, o.Attempt.Number, givenNote, h.givenBy(&o.Spec)); err != nil {
+	env := hook.EnvMap(o.Job.Env)
+	had := h.givenBy(&o.Spec)
+	had.Downloads = localdata.Caches(&o.Spec, env)
+	if err := h.Dirs.WriteNote(o.Attempt.Experiment, o.Attempt.Number, givenNote, had); err != nil {
 		return res, err
 	}
 	if !o.Spec.ComparesReads(h.Replica.ID()) {
@@ -62,10 +72,13 @@ func (h readsHook) Prestart(_ context.Context, o hook.Request) (res hook.Result,
 		}
 		return res, nil
 	}
-	known := h.knownPaths(&o.Spec)
+	known := slices.DeleteFunc(had.Known, func(dir string) bool {
+		holdsDownloads := slices.ContainsFunc(had.Downloads, func(c localdata.Cache) bool { return subpath.Within(c.Terminal, dir) })
+		return holdsDownloads && !slices.Contains(had.Inputs, dir)
+	})
 	for _, dir := range known { // see datasets.repeatInHome
 		if rest, ok := subpath.Rel(dir, o.Spec.Terminal.Home); ok && o.Spec.Terminal.Home != "" {
-			known = append(known, filepath.Join(hook.EnvMap(o.Job.Env)["HOME"], rest))
+			known = append(known, filepath.Join(env["HOME"], rest))
 		}
 	}
 	res.Set(places.KnownVariable, strings.Join(slices.Compact(slices.Sorted(slices.Values(known))), "\n"))
@@ -73,12 +86,9 @@ func (h readsHook) Prestart(_ context.Context, o hook.Request) (res hook.Result,
 }
 
 // knownPaths returns the directories in which a run may read whatever this machine gives it.
-func (p *Preparer) knownPaths(s *fsm.Spec) []string {
+func (p *Preparer) knownPaths(s *fsm.Spec, inputs []string) []string {
 	known := []string{"/dev/pts", "/etc", "/proc", "/sys", "/usr", p.Dirs.Runs(), p.Dirs.RealRuns(), p.Dirs.DataDir()}
-	known = append(known, s.LocalData...)
-	for _, in := range s.Inputs {
-		known = append(known, in.Path)
-	}
+	known = append(known, inputs...)
 	if s.UsesMachineKit() {
 		known = append(known, p.cfg.Kit.Dir)
 	}
@@ -103,6 +113,8 @@ func (p *Preparer) Reads(a *fsm.Attempt, s *fsm.Spec, user *account.Account) unl
 		had = p.givenBy(s)
 	}
 	c.Known = slices.Concat(had.Known, []string{filepath.Dir(p.Dirs.Runs()), filepath.Dir(p.Dirs.RealRuns())})
+	c.Inputs = had.Inputs
+	c.Downloads = had.Downloads
 	v := p.Replica.View()
 	c.State = v.Attempt
 	c.IsAtOrigin = !s.ComparesReads(p.Replica.ID())

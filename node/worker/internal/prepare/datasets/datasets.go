@@ -99,7 +99,11 @@ func (h *Hook) Prestart(ctx context.Context, o hook.Request) (hook.Result, error
 	v := &provision{h: h, o: o}
 	err := v.provide(ctx)
 	if err == nil && o.Spec.ComparesReads(h.Replica.ID()) {
-		err = o.Job.Account.Try(v.repeatInHome)
+		err = o.Job.Account.Try(func() error {
+			v.repeatInHome()
+			v.repeatInCaches()
+			return nil
+		})
 	}
 	return v.Result, err
 }

@@ -172,6 +172,8 @@ def install() -> None:
         with Guard("record what the program reads"):
             import_cached("reads").install()
             PATCHES["pathlib"] = (*PATCHES.get("pathlib", ()), "reads", "observe_pathlib")
+            for name in "cv2", "h5py", "lmdb", "safetensors.torch":
+                PATCHES[name] = (*PATCHES.get(name, ()), "reads", "observe_library")
     if process.facts_path:
         with Guard("record the start of the program"):
             import_cached("invocation").install()

@@ -118,7 +118,8 @@ def note(name: "Any", use: int, needs_direct: bool = False) -> None:
             note_in_run(path, IN_RUN + path[len(run_dir) :], use)
         elif seen.get(path, ANCESTOR) < use and not f"{path}/".startswith(known) and admit(path):
             frame = caller()
-            if frame and (is_own(frame) or not needs_direct):
+            # torch.hub imports the repository that it has found, and imports are not listed.
+            if frame and (is_own(frame) or not needs_direct or frame.f_globals.get("__name__") == "torch.hub"):
                 add(path, use, source_of(path, frame), not os.access(path, os.F_OK))
     except Exception:  # the program's own call reports a bad name
         pass
@@ -148,6 +149,33 @@ def observe(owner: "Any", name: str) -> None:
 def observe_pathlib(pathlib: "Any") -> None:
     for name in "exists", "is_file", "is_dir":
         observe(pathlib.Path, name)
+
+
+def observe_native(owner: "Any", name: str, path_of: "Any") -> None:
+    """Wrap a function that opens a file outside Python. path_of takes its arguments, and returns None for a write."""
+    plain = getattr(owner, name)
+
+    def call(*args: "Any", **kwargs: "Any") -> "Any":
+        try:
+            note(path_of(*args, **kwargs), OPENED)
+        except TypeError:  # the call itself reports bad arguments
+            pass
+        return plain(*args, **kwargs)
+
+    call.__module__ = getattr(owner, "__module__", owner.__name__)  # so that it can be pickled
+    call.__name__ = call.__qualname__ = name
+    call.__doc__ = plain.__doc__
+    vars(call).update(__wrapped__=plain)
+    setattr(owner, name, call)
+
+
+def observe_library(module: "Any") -> None:
+    if module.__name__ == "h5py":
+        observe_native(module.File, "__init__", lambda _, name, mode="r", *_a, **_k: name if mode == "r" else None)
+    elif module.__name__ == "lmdb":
+        observe_native(module, "open", lambda path, *_, readonly=False, **_k: path if readonly else None)
+    else:
+        observe_native(module, "imread" if module.__name__ == "cv2" else "load_file", lambda filename, *_, **_k: filename)
 
 
 def install() -> None:
