@@ -30,4 +30,5 @@ const (
 	Library    Source = iota // or it is unknown
 	BelowNamed               // a library, in a directory that the program has passed to it
 	Named                    // the program's own code
+	Current                  // a library that has compared its download with the server's
 )

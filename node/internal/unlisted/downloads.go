@@ -73,6 +73,7 @@ func (h history) downloadsAt(r places.Access) (uses []Use, isDownload bool) {
 		made, _, exists := madeAt(u.Here)
 		mayDiffer := false
 		switch {
+		case h.isCurrent(cache, d):
 		case !exists: // a library that is online gets what the terminal would
 			u.Absent = true
 			doesWithout := u.Age < earlyTime && d.incoming != "" && !h.isFetching(filepath.Join(cache.Run, d.incoming))
@@ -80,7 +81,7 @@ func (h history) downloadsAt(r places.Access) (uses []Use, isDownload bool) {
 		case cache.Library == fsm.HubTorch: // it never asks whether a download is current
 			mayDiffer = !hashedName.MatchString(filepath.Base(d.path))
 			_, isByRun := h.writer(u.Here, made)
-			u.Leftover = isByRun && made.Before(h.Since)
+			u.Leftover = isByRun && made.Before(h.Since) && u.Age < earlyTime // it may still be current
 		default:
 			mayDiffer = !r.Absent && made.Before(h.Since)
 		}
@@ -89,6 +90,17 @@ func (h history) downloadsAt(r places.Access) (uses []Use, isDownload bool) {
 		}
 	}
 	return uses, isDownload
+}
+
+// isCurrent reports whether a library has compared a download with its server, as it would in the terminal.
+func (c Check) isCurrent(cache localdata.Cache, d download) bool {
+	entry := d.follows
+	if cache.Library == fsm.HubTorch {
+		entry = d.path
+	}
+	return slices.ContainsFunc(c.Reads, func(r places.Access) bool {
+		return r.Source == places.Current && subpath.Within(r.Path, filepath.Join(cache.Run, entry))
+	})
 }
 
 // isFetching reports whether a run has begun to download a file into a directory.

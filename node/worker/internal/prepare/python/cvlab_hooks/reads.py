@@ -29,7 +29,7 @@ known = tuple(path.rstrip("/") + "/" for path in os.environ.get("CVLAB_KNOWN_PAT
 run_dirs = process.run_dir + "/", os.path.realpath(process.run_dir) + "/"
 listing = process.beside_facts("-reads")
 offset = 0
-LIBRARY, BELOW_NAMED, NAMED = range(3)
+LIBRARY, BELOW_NAMED, NAMED, CURRENT = range(4)
 ANCESTOR, TESTED, LISTED, OPENED = range(4)
 seen: "dict[str, int]" = {"/": ANCESTOR}
 entries: "dict[str, int]" = {}
@@ -66,10 +66,19 @@ def is_own(frame: "Any") -> bool:
     return not is_standard(frame) and "-packages/" not in frame.f_code.co_filename
 
 
+def is_current(frame: "Any") -> bool:
+    """Report whether huggingface_hub has asked its server for a branch, or torch.hub reloads a repository."""
+    name = frame and frame.f_code.co_name
+    is_reloaded = name == "_remove_if_exists" and frame.f_back.f_locals.get("force_reload")
+    return bool(is_reloaded or name == "_cache_commit_hash_for_specific_revision")
+
+
 def source_of(path: str, frame: "Any") -> int:
     """Look for a path among the arguments with which the program has called a library."""
     if is_own(frame):
         return NAMED
+    if is_current(frame):
+        return CURRENT
     while frame.f_back and not is_own(frame.f_back):
         frame = frame.f_back
     values = [frame.f_locals.get(name) for name in frame.f_code.co_varnames[: frame.f_code.co_argcount]]
@@ -113,6 +122,8 @@ def note(name: "Any", use: int, needs_direct: bool = False) -> None:
         path = "/" + os.path.abspath(os.fsdecode(name)).lstrip("/")
         if "-packages/" in path or "\n" in path or path == listing:
             return
+        if "/refs/" in path and is_current(caller()):
+            path = os.path.dirname(path)  # the file may be listed already
         if path.startswith(run_dirs):
             run_dir = next(filter(path.startswith, run_dirs))
             note_in_run(path, IN_RUN + path[len(run_dir) :], use)

@@ -1,0 +1,119 @@
+"""Fill the caches and files of real libraries with a number, or print the numbers that they find."""
+
+import json
+import os
+import shutil
+import sys
+import tempfile
+import zipfile
+from pathlib import Path
+
+os.environ["HF_HUB_OFFLINE"] = "1"
+
+import torch
+
+home = Path.home()
+scratch = Path(tempfile.mkdtemp())
+archive = scratch / "main.zip"
+torch.hub._git_archive_link = lambda *_: archive.as_uri()
+
+
+def publish(number):
+    with zipfile.ZipFile(archive, "w") as z:
+        z.writestr("net-main/", "")
+        z.writestr("net-main/setup.py", "")
+        z.writestr("net-main/hubconf.py", f"def net():\n    return {number}\n")
+
+
+def fill(number):
+    import cv2
+    import datasets
+    import h5py
+    import huggingface_hub
+    import numpy as np
+    import safetensors.torch
+
+    publish(number)
+    repository()
+    torch.save(number, scratch / "model.pth")
+    weights()
+
+    commit = str(number) * 40
+    repo = Path(huggingface_hub.constants.HF_HUB_CACHE, "models--lab--net")
+    for name, text in {"refs/main": commit, f"snapshots/{commit}/config.json": str(number)}.items():
+        (repo / name).parent.mkdir(parents=True)
+        (repo / name).write_text(text)
+
+    (scratch / "text").mkdir()
+    (scratch / "text/train.csv").write_text(f"n\n{number}\n")
+    table = datasets.load_dataset(str(scratch / "text"), cache_dir=scratch / "cache")["train"]
+    entry = Path(datasets.config.HF_DATASETS_CACHE, "lab___text/default/0.0.0", commit)
+    shutil.copytree(Path(table.cache_files[0]["filename"]).parent, entry)
+    info = entry / "dataset_info.json"
+    info.write_text(json.dumps({**json.loads(info.read_text()), "config_name": "default"}))
+
+    (home / "own").mkdir()
+    with h5py.File(home / "own/a.h5", "w") as file:
+        file["n"] = number
+    cv2.imwrite(str(home / "own/a.png"), np.full((1, 1), number, np.uint8))
+    safetensors.torch.save_file({"n": torch.tensor(number)}, home / "own/a.safetensors")
+
+
+def repository(force=False):
+    return torch.hub.load("lab/net:main", "net", trust_repo=True, skip_validation=True, force_reload=force)
+
+
+def reloaded():
+    return repository(force=True)
+
+
+def weights():
+    return torch.hub.load_state_dict_from_url((scratch / "model.pth").as_uri())
+
+
+def optional():
+    try:
+        return weights()
+    except OSError:
+        return "random"
+
+
+def model():
+    import huggingface_hub
+
+    return Path(huggingface_hub.hf_hub_download("lab/net", "config.json")).read_text()
+
+
+def dataset():
+    import datasets
+
+    return datasets.load_dataset("lab/text")["train"][0]["n"]
+
+
+def hdf5():
+    import h5py
+
+    with h5py.File(home / "own/a.h5") as file:
+        return file["n"][()]
+
+
+def image():
+    import cv2
+
+    return cv2.imread(str(home / "own/a.png")).max()
+
+
+def tensors():
+    import safetensors.torch
+
+    return int(safetensors.torch.load_file(home / "own/a.safetensors")["n"])
+
+
+words = sys.argv[1:]
+if words[0] == "fill":
+    fill(int(words[1]))
+else:
+    if words[0].startswith("fetch="):
+        publish(words.pop(0).removeprefix("fetch="))
+    print("read", *(globals()[word]() for word in words))
+shutil.rmtree(scratch)
