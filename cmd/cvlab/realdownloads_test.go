@@ -34,6 +34,7 @@ func TestLibrariesReadWhatTheTerminalWould(t *testing.T) {
 	l.mustOn(l.machines[0], python+" "+library+" fill 2")
 	l.mustOn(l.machines[1], python+" "+library+" fill 1")
 	expect("", "m2", "repository model dataset hdf5 image tensors", "2 2 2 2 2 2", 2)
+	expect("", "m2", "online", "1", 1) // the terminal would get that version too
 	expect("", "m3", "optional", "2", 2)
 
 	// Her cache is at a path that m2 lacks.

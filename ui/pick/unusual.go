@@ -22,7 +22,7 @@ func (c *Picker) findUnusual(ctx context.Context, e *fsm.Experiment, attempts []
 	}
 	byPattern := map[string][]string{}
 	for name, target := range files {
-		if target == "" && saves.IsCheckpoint(path.Base(name)) && saves.IsCheckpoint(name) {
+		if mayBe, _ := inDataset(name); mayBe && target == "" && saves.IsCheckpoint(path.Base(name)) && saves.IsCheckpoint(name) {
 			pattern := saves.Pattern(name)
 			byPattern[pattern] = append(byPattern[pattern], name)
 		}

@@ -1,16 +1,19 @@
 """Fill the caches and files of real libraries with a number, or print the numbers that they find."""
 
+import http.server
 import json
 import os
 import shutil
 import sys
 import tempfile
+import threading
 import zipfile
 from pathlib import Path
 
-os.environ["HF_HUB_OFFLINE"] = "1"
-
 import torch
+
+os.environ["HF_HUB_OFFLINE"] = "0" if "online" in sys.argv else "1"
+os.environ["HF_HUB_DISABLE_TELEMETRY"] = "1"
 
 home = Path.home()
 scratch = Path(tempfile.mkdtemp())
@@ -78,10 +81,24 @@ def optional():
         return "random"
 
 
-def model():
+def model(endpoint=None):
     import huggingface_hub
 
-    return Path(huggingface_hub.hf_hub_download("lab/net", "config.json")).read_text()
+    return Path(huggingface_hub.hf_hub_download("lab/net", "config.json", endpoint=endpoint)).read_text()
+
+
+class Hub(http.server.BaseHTTPRequestHandler):
+    def do_HEAD(self):
+        self.send_response(200)
+        for header in ("X-Repo-Commit", "1" * 40), ("ETag", "a"), ("Content-Length", "1"):
+            self.send_header(*header)
+        self.end_headers()
+
+
+def online():
+    server = http.server.HTTPServer(("127.0.0.1", 0), Hub)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    return model(f"http://127.0.0.1:{server.server_port}")
 
 
 def dataset():
