@@ -51,7 +51,7 @@ conda_env() {
 # The versions are fixed, so that the verdict on a commit can be repeated.
 libraries_env() {
 	conda_env "$1" python=3.12 'pytorch=2.10=cpu*' torchvision tensorboard lightning=2.6 transformers=5.17 \
-		accelerate=1.13 ultralytics=8.4 'libopencv=*=headless*' keras=3.15 hydra-core=1.3 wandb=0.25 datasets=5 "${@:2}"
+		accelerate=1.13 ultralytics=8.4 'libopencv=*=headless*' keras=3.15 hydra-core=1.3 wandb=0.25 datasets=5 python-lmdb "${@:2}"
 }
 
 # check_layout fails if the top level has an entry that does not belong there, or if a Go file is

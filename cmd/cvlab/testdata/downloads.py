@@ -14,6 +14,7 @@ import torch
 
 os.environ["HF_HUB_OFFLINE"] = "0" if "online" in sys.argv else "1"
 os.environ["HF_HUB_DISABLE_TELEMETRY"] = "1"
+os.environ["USER"] = "ana"  # PyTorch needs a name, which the test's account lacks
 
 home = Path.home()
 scratch = Path(tempfile.mkdtemp())
@@ -33,6 +34,7 @@ def fill(number):
     import datasets
     import h5py
     import huggingface_hub
+    import lmdb
     import numpy as np
     import safetensors.torch
 
@@ -55,9 +57,17 @@ def fill(number):
     info = entry / "dataset_info.json"
     info.write_text(json.dumps({**json.loads(info.read_text()), "config_name": "default"}))
 
+    (home / ".keras").mkdir()
+    (home / ".keras/keras.json").write_text(json.dumps({"backend": "torch", "epsilon": float(number)}))
+    config = home / ".cache/huggingface/accelerate/default_config.yaml"
+    config.parent.mkdir()
+    config.write_text(f"distributed_type: 'NO'\nuse_cpu: true\nmixed_precision: {['', 'fp16', 'bf16'][number]}\n")
+
     (home / "own").mkdir()
     with h5py.File(home / "own/a.h5", "w") as file:
         file["n"] = number
+    with lmdb.open(str(home / "store")) as store, store.begin(write=True) as change:
+        change.put(b"n", str(number).encode())
     cv2.imwrite(str(home / "own/a.png"), np.full((1, 1), number, np.uint8))
     safetensors.torch.save_file({"n": torch.tensor(number)}, home / "own/a.safetensors")
 
@@ -107,11 +117,28 @@ def dataset():
     return datasets.load_dataset("lab/text")["train"][0]["n"]
 
 
+def epsilon():
+    import keras
+
+    return int(keras.config.epsilon())
+
+
+def precision():
+    return os.environ["ACCELERATE_MIXED_PRECISION"]
+
+
 def hdf5():
     import h5py
 
     with h5py.File(home / "own/a.h5") as file:
         return file["n"][()]
+
+
+def database():
+    import lmdb
+
+    with lmdb.open(str(home / "store"), readonly=True, lock=False) as store, store.begin() as view:
+        return int(view.get(b"n"))
 
 
 def image():

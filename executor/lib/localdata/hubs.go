@@ -84,14 +84,20 @@ func CacheOf(library string, getenv func(string) string) string {
 		return cmp.Or(first("HF_DATASETS_CACHE"), filepath.Join(face, "datasets"))
 	case transformers:
 		return cmp.Or(first("TRANSFORMERS_CACHE"), hub)
+	case Accelerate:
+		return filepath.Join(face, "accelerate")
+	case Keras:
+		return cmp.Or(first("KERAS_HOME"), filepath.Join(getenv("HOME"), ".keras"))
 	}
 	return hub
 }
 
-// Hugging Face's libraries with caches of their own. That of transformers has the layout of the hub's.
+// The libraries with caches besides the hubs'. Those of Accelerate and Keras have their settings.
 const (
+	Accelerate   = "accelerate"
 	Datasets     = "datasets"
-	transformers = "transformers"
+	Keras        = "keras"
+	transformers = "transformers" // it has the layout of Hugging Face's hub
 )
 
 // Cache is where a library keeps its downloads for a terminal, and for a run that was submitted from it.
@@ -110,7 +116,7 @@ func Caches(s *fsm.Spec, env map[string]string) (all []Cache) {
 		}
 		return cmp.Or(s.Env[name], s.Exported[name])
 	}
-	for _, library := range []string{fsm.HubTorch, fsm.HubHuggingFace, transformers, Datasets} {
+	for _, library := range []string{fsm.HubTorch, fsm.HubHuggingFace, transformers, Datasets, Accelerate, Keras} {
 		c := Cache{library, filepath.Clean(CacheOf(library, inTerminal)), filepath.Clean(CacheOf(library, inRun))}
 		isListed := slices.ContainsFunc(all, func(o Cache) bool { return o.Terminal == c.Terminal && o.Run == c.Run })
 		if filepath.IsAbs(c.Terminal) && filepath.IsAbs(c.Run) && !isListed {

@@ -16,14 +16,15 @@ import (
 )
 
 // This file deals with the downloads that libraries keep under names like "main", whose content depends on
-// when a machine has fetched them.
+// when a machine has fetched them, and with the settings beside them that change a training.
 
 // download has paths relative to a library's cache.
 type download struct {
 	// path is compared, and follows is what a run needs if it differs.
 	path, follows string
 	// incoming is the directory of its partial file, or "" if that is unknown.
-	incoming string
+	incoming  string
+	isSetting bool
 }
 
 // hashedName matches the files that torch.hub names after their content.
@@ -43,17 +44,21 @@ func downloadAt(library, rest string, r places.Access) (_ download, ok bool) {
 			name = first(3)
 		}
 		isEntry := strings.HasPrefix(name, "hub/") && name != "hub/checkpoints" && name != "hub/trusted_list"
-		return download{name, "hub", filepath.Dir(name)}, isEntry
+		return download{path: name, follows: "hub", incoming: filepath.Dir(name)}, isEntry
 	case library == localdata.Datasets:
 		// Offline, it takes the newest entry of NAME/CONFIG/VERSION. Otherwise it lists no such directory.
 		isUsed := len(names) == 3 && !r.Absent
 		isMissed := len(names) < 3 && r.Absent && rest != "" && names[0] != "downloads"
 		return download{path: first(2), follows: first(2)}, isUsed || isMissed
+	case library == localdata.Accelerate: // each import tests for the file, but only a launch lists the directory
+		return download{path: "default_config.yaml", isSetting: true}, rest == ""
+	case library == localdata.Keras:
+		return download{path: rest, isSetting: true}, rest == "keras.json"
 	case localdata.RepoID(names[0]) != "":
 		// All but the refs are named after a commit or their content.
 		part := strings.TrimPrefix(first(2), names[0])
 		isMissed := r.Absent && (part == "" || part == "/refs" || part == "/snapshots")
-		return download{rest, names[0], names[0] + "/blobs"}, isMissed || (r.Read && part == "/refs")
+		return download{path: rest, follows: names[0], incoming: names[0] + "/blobs"}, isMissed || (r.Read && part == "/refs")
 	}
 	return download{}, false
 }
@@ -74,6 +79,10 @@ func (h history) downloadsAt(r places.Access) (uses []Use, isDownload bool) {
 		mayDiffer := false
 		switch {
 		case h.isCurrent(cache, d):
+		case d.isSetting:
+			mayDiffer = true
+			u.Absent = !exists
+			u.Overrides = exists && made.Before(h.Since) && u.Age < earlyTime
 		case !exists: // a library that is online gets what the terminal would
 			u.Absent = true
 			doesWithout := u.Age < earlyTime && d.incoming != "" && !h.isFetching(filepath.Join(cache.Run, d.incoming))
@@ -129,13 +138,14 @@ func (c Check) downloaded() (paths []string) {
 	return paths
 }
 
-// downloadFor returns what must be compared for the use of a download. If she has deleted one that an
-// earlier run has fetched, her cache must hide it, as the terminal would fetch it again.
+// downloadFor returns what must be compared for the use of a download. Her cache must also hide a setting
+// that she lacks, and what an earlier run has fetched, as the terminal would fetch that again.
 func (q Question) downloadFor(u Use) []fsm.Directory {
 	if !q.mayHide(u.Follows) {
 		return nil
 	}
-	if localdata.Holds(u.Path) || (u.Leftover && os.MkdirAll(u.Follows, 0o755) == nil) {
+	mustHide := u.Leftover || u.Overrides
+	if localdata.Holds(u.Path) || (mustHide && os.MkdirAll(u.Follows, 0o755) == nil) {
 		return []fsm.Directory{{Path: u.Path}}
 	}
 	return nil

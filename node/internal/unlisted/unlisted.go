@@ -84,8 +84,10 @@ type Use struct {
 	// Path is as on the submitting machine, and Here as the run has used it, if that was by an absolute path.
 	Path string `json:"path"`
 	Here string `json:"here,omitempty"`
-	// Follows is set for a library's download. It is the directory that follows if Path differs.
-	Follows string `json:"follows,omitempty"`
+	// Follows is set for a library's download. It is the directory that follows if Path differs. Overrides is
+	// set if Path is a setting, without which the library would use its defaults.
+	Follows   string `json:"follows,omitempty"`
+	Overrides bool   `json:"overrides,omitempty"`
 	// InRun is its path in the run directory, if the run has looked for it there.
 	InRun string `json:"in_run,omitempty"`
 	// Absent is as in places.Access, and Needed is set if the run may have failed because of that.

@@ -6,6 +6,7 @@ cannot edit, so they are adjusted when they are imported.
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import os
 from argparse import Namespace
@@ -73,6 +74,9 @@ def saved_config(args: Namespace) -> Any:
     """Return the config file that accelerate will read, or None."""
     from accelerate.commands.config import default_config_file, load_config_from_file
 
+    if args.config_file is None and not args.cpu:
+        with contextlib.suppress(OSError):
+            os.listdir(os.path.dirname(default_config_file))  # so that it is compared with the submitter's
     if args.config_file is not None or (os.path.isfile(default_config_file) and not args.cpu):
         return load_config_from_file(args.config_file)
     return None
