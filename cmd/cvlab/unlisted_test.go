@@ -224,6 +224,11 @@ for weights in some(name("ggv") + ".pth"):
 		l.expect("--device "+machine, "read ['hers', 'hers', 'hers', 'hers']", 2)
 		l.sh("cat vgg.pth", "hers")
 	}
+
+	// accelerate's cv_example.py lists its images. They are gone from the run's directory once it has ended.
+	l.sh("mkdir -p images/cat; echo hers >images/cat/1.jpg")
+	l.write(`show(*(f"images/{name}/1.jpg" for name in os.listdir("images")))`)
+	l.expect("--device m2", "read ['hers']", 1)
 }
 
 // judgesRunningSiblings lets a run go on until its sibling has restarted with the file that both lack.

@@ -51,6 +51,7 @@ type task struct {
 	asked   asked            // set by pauser.follow
 	invalid bool             // judgeValidity has reported it
 	equal   []string         // the unlisted paths that the submitting machine has confirmed
+	judged  time.Time        // see unlisted.Check.Judged
 }
 
 // identity holds the facts about an attempt that a machine knows locally, without the replicated

@@ -24,7 +24,7 @@ func (w *Worker) followReads(ctx context.Context, token fsm.Token, t *task) {
 			return
 		}
 		c.Reads = slices.DeleteFunc(c.Reads, func(r places.Access) bool { return time.Since(r.At) < pause || c.IsLateMiss(r) })
-		if len(c.Reads) == judged {
+		if len(c.Reads) <= judged {
 			continue
 		}
 		verdict, err := w.judgeReads(ctx, t, c)
@@ -32,6 +32,7 @@ func (w *Worker) followReads(ctx context.Context, token fsm.Token, t *task) {
 			return
 		} else if err == nil {
 			judged = len(c.Reads)
+			t.judged = c.Reads[judged-1].At
 		}
 	}
 }
@@ -99,6 +100,7 @@ func (w *Worker) readsOf(token fsm.Token, t *task) (c unlisted.Check, isWanted b
 	v := w.replica.View()
 	c = w.preparer.Reads(a, s, t.rights)
 	c.Equal = t.equal
+	c.Judged = t.judged
 	e := v.Experiment(a.Experiment)
 	c.Since = e.CreatedAt
 	writers := v.Predecessors(s)

@@ -37,6 +37,7 @@ type Question struct {
 	Home  string    `json:"home"`
 	Uses  []Use     `json:"uses"`
 	Since time.Time `json:"since"`
+	Began time.Time `json:"began"`
 	// Copied are the directories that follow already, and Fixed the paths that no copy may hide.
 	Copied []string `json:"copied,omitempty"`
 	Fixed  []string `json:"fixed,omitempty"`
@@ -44,7 +45,7 @@ type Question struct {
 
 // Question returns the question about the uses of a user's run.
 func (c Check) Question(user string, s *fsm.Spec, uses []Use) Question {
-	q := Question{User: user, Home: c.OriginHome, Uses: uses, Since: c.Since, Fixed: slices.Clone(s.LocalData)}
+	q := Question{User: user, Home: c.OriginHome, Uses: uses, Since: c.Since, Began: c.Began, Fixed: slices.Clone(s.LocalData)}
 	if c.Project != nil && slices.ContainsFunc(uses, func(u Use) bool { return u.InRun != "" }) {
 		q.Fixed = append(q.Fixed, c.Project.Root)
 	}

@@ -144,8 +144,10 @@ func (q Question) downloadFor(u Use) []fsm.Directory {
 	if !q.mayHide(u.Follows) {
 		return nil
 	}
+	made, _, _ := madeAt(u.Path)
+	hadIt := localdata.Holds(u.Path) && made.Before(q.Began.Add(u.Age)) // she may go on working during the run
 	mustHide := u.Leftover || u.Overrides
-	if localdata.Holds(u.Path) || (mustHide && os.MkdirAll(u.Follows, 0o755) == nil) {
+	if hadIt || (mustHide && os.MkdirAll(u.Follows, 0o755) == nil) {
 		return []fsm.Directory{{Path: u.Path}}
 	}
 	return nil

@@ -57,3 +57,14 @@ func TestDownloadsThatMayDiffer(t *testing.T) {
 		})
 	}
 }
+
+func TestWhatSheDownloadsDuringARunDoesNotStopIt(t *testing.T) {
+	q := Question{Home: makeHome(t, "torch/hub/a_b_main/hubconf.py")}
+	q.Uses = []Use{{Path: q.Home + "/torch/hub/a_b_main", Follows: q.Home + "/torch/hub"}}
+	for offset, want := range map[time.Duration]string{time.Hour: "torch/hub/a_b_main", -time.Hour: ""} {
+		q.Began = time.Now().Add(offset)
+		if got := relative(q.Home, q.Choose().Follow); got != want {
+			t.Errorf("for a start in %v got %q, want %q", offset, got, want)
+		}
+	}
+}

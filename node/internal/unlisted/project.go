@@ -24,7 +24,9 @@ type Project struct {
 // the code. Outputs of earlier trainings stay behind.
 func (c Check) missedInRun(r places.Access) []Use {
 	p := c.Project
-	if p == nil {
+	// The run may since have deleted what it had made there.
+	hasPassed := !c.Judged.IsZero() && !r.At.After(c.Judged) && !c.IsLateMiss(r)
+	if p == nil || hasPassed {
 		return nil
 	}
 	name := strings.TrimPrefix(r.Path, places.InRun)

@@ -46,6 +46,8 @@ type Check struct {
 	Home, OriginHome string
 	// Began is its start, and Since the submission. Runs have written what is newer.
 	Began, Since time.Time
+	// Judged is the time of the last read that an earlier Check has passed.
+	Judged time.Time
 	// Failed is set if it has ended with an error.
 	Failed bool
 	// IsAtOrigin is set if it has the submitter's own files at all absolute paths.

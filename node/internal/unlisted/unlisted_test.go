@@ -166,4 +166,8 @@ func TestPathsInTheRunDirectory(t *testing.T) {
 	if diff := cmp.Diff([]string{"p/vgg.pth", "p/made.pkl", "pets/1.jpg", "p/empty"}, got); diff != "" {
 		t.Error(diff)
 	}
+	c.Judged = time.Now()
+	if uses := c.Select(); len(uses) > 0 {
+		t.Errorf("%v are judged twice", uses)
+	}
 }

@@ -21,6 +21,7 @@ if TYPE_CHECKING:
 MAX_ENTRIES = 16
 MAX_PATHS = 20_000
 
+MAX_DIRS = 200  # as in localdata.Holds
 IN_RUN = "/.run/"  # as places.InRun
 
 STANDARD = os.path.dirname(os.__file__) + "/", os.path.dirname(__file__) + "/", "<frozen "
@@ -107,13 +108,35 @@ def add(path: str, use: int, source: int, is_absent: bool) -> None:
         os.close(fd)
 
 
+def holds_data(directory: str) -> bool:
+    """Do what localdata.Holds does, but now: shipped files are gone when the run has ended."""
+    pending = [directory]
+    for _ in range(MAX_DIRS):
+        if not pending:
+            return False
+        at = pending.pop()
+        fd = os.open(at, os.O_RDONLY | os.O_DIRECTORY)  # a listing by name would be noted
+        try:
+            with os.scandir(fd) as found:
+                for entry in found:
+                    if entry.name.upper().startswith((".", "README", "__PYCACHE__")):
+                        continue
+                    if not entry.is_dir():
+                        return True
+                    pending.append(f"{at}/{entry.name}")
+        finally:
+            os.close(fd)
+    return True
+
+
 def note_in_run(path: str, entry: str, use: int) -> None:
     """List what the program misses in its run directory, which the submitter's project may have."""
     is_absent = not os.access(path, os.F_OK)
     if seen.get(entry) or not (is_absent or use == LISTED):
         return
     frame = caller()
-    if frame and source_of(path, frame) == NAMED and admit(entry) and os.path.realpath(path).startswith(run_dirs):
+    is_programs = frame and source_of(path, frame) == NAMED and os.path.realpath(path).startswith(run_dirs)
+    if is_programs and (is_absent or not holds_data(path)) and admit(entry):
         add(entry, TESTED, NAMED, is_absent)
 
 
