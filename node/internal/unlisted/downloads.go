@@ -47,9 +47,9 @@ func downloadAt(library, rest string, r places.Access) (_ download, ok bool) {
 		return download{path: name, follows: "hub", incoming: filepath.Dir(name)}, isEntry
 	case library == localdata.Datasets:
 		// Offline, it takes the newest entry of NAME/CONFIG/VERSION. Otherwise it lists no such directory.
-		isUsed := len(names) == 3 && !r.Absent
-		isMissed := len(names) < 3 && r.Absent && rest != "" && names[0] != "downloads"
-		return download{path: first(2), follows: first(2)}, isUsed || isMissed
+		isUsed := len(names) == 3 && !r.Absent && !r.Read
+		isMissed := len(names) < 3 && r.Absent && rest != ""
+		return download{path: first(2), follows: first(2)}, (isUsed || isMissed) && names[0] != "downloads"
 	case library == localdata.Accelerate: // each import tests for the file, but only a launch lists the directory
 		return download{path: "default_config.yaml", isSetting: true}, rest == ""
 	case library == localdata.Keras:

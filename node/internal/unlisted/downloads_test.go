@@ -29,6 +29,7 @@ func TestDownloadsThatMayDiffer(t *testing.T) {
 		"after much progress":  {absent: model + "/snapshots/1f/a.json", late: true},
 		"a failure":            {absent: model, late: true, failed: true, want: model + " " + model},
 		"a dataset, if online": {files: "huggingface/datasets/a/b/0/1f/c.arrow", read: "huggingface/datasets/a/b huggingface/datasets/a/b/0/1f"},
+		"an unpacked archive":  {files: "huggingface/datasets/downloads/extracted/1f/a.txt", absent: "huggingface/datasets/downloads", failed: true},
 		"the token":            {files: "huggingface/token", read: "huggingface/token"},
 	} {
 		t.Run(name, func(t *testing.T) {

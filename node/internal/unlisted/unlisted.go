@@ -38,9 +38,9 @@ type Check struct {
 	Reads   []places.Access
 	// Known are the directories that need no comparison, and Equal those that have passed it.
 	Known, Equal []string
-	// Inputs are those of the former that the submission provides.
+	// Inputs are the known directories that the submission provides.
 	Inputs []string
-	// Downloads are the libraries' caches, which may lie in the other ones.
+	// Downloads are the libraries' caches. They are compared unless they lie in Inputs.
 	Downloads []localdata.Cache
 	// Home is its home directory, which stands for OriginHome, that of the terminal.
 	Home, OriginHome string
