@@ -43,6 +43,10 @@ func TestLibrariesReadWhatTheTerminalWould(t *testing.T) {
 	expect("", "m2", "job.py online", "1", 1) // the terminal would get that version too
 	expect("", "m3", "job.py optional", "2", 2)
 
+	// With a registered model, the libraries reach the others through a view.
+	l.sh("cd ~/.cache/huggingface/hub; cp -r models--lab--net models--lab--other; cvlab dataset add other models--lab--other")
+	expect("", "m2 --dataset other", "job.py model", "2", 2)
+
 	// Her cache is at a path that m2 lacks.
 	l.sh("mv ~/.cache/torch ~/disk")
 	expect("TORCH_HOME=$HOME/disk", "m2", "job.py weights", "2", 2)

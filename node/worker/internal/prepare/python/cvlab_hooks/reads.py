@@ -145,6 +145,8 @@ def note(name: "Any", use: int, needs_direct: bool = False) -> None:
         path = "/" + os.path.abspath(os.fsdecode(name)).lstrip("/")
         if "-packages/" in path or "\n" in path or path == listing:
             return
+        if "/.views/huggingface-" in path or "/.views/torch-" in path:  # see datasets/weights.go
+            path = os.path.realpath(path)
         if "/refs/" in path and is_current(caller()):
             path = os.path.dirname(path)  # the file may be listed already
         if path.startswith(run_dirs):
