@@ -107,12 +107,14 @@ func (f *Server) Run(ctx context.Context) error {
 	return g.Wait()
 }
 
-// untilDone drops the requests that arrive after ctx has ended, which their clients then repeat. A write
+// untilDone refuses the requests that arrive after ctx has ended, which their clients then repeat. A write
 // no longer waits for this node's replica by then, so a read might lack one that has been acknowledged.
 func untilDone(ctx context.Context, h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if ctx.Err() != nil {
-			panic(http.ErrAbortHandler)
+			w.Header().Set("Retry-After", "1")
+			http.Error(w, "This machine's node is stopping. Try again in a moment.", http.StatusServiceUnavailable)
+			return
 		}
 		h.ServeHTTP(w, r)
 	})

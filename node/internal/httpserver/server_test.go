@@ -226,16 +226,17 @@ func TestNoRequestBeginsAfterOthersWereCutShort(t *testing.T) {
 
 	c := d.dial()
 	answers := bufio.NewReader(c)
-	for _, isAnswered := range []bool{true, false} {
+	for _, want := range []int{http.StatusOK, http.StatusServiceUnavailable} {
 		if _, err := io.WriteString(c, "GET / HTTP/1.1\r\nHost: localhost\r\n\r\n"); err != nil {
 			t.Fatal(err)
 		}
 		resp, err := http.ReadResponse(answers, nil)
-		if err == nil {
-			resp.Body.Close()
+		if err != nil {
+			t.Fatal(err)
 		}
-		if isAnswered != (err == nil) {
-			t.Fatalf("error %v, want an answer: %v", err, isAnswered)
+		resp.Body.Close()
+		if resp.StatusCode != want {
+			t.Fatalf("status %d, want %d", resp.StatusCode, want)
 		}
 	}
 }
